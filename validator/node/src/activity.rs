@@ -160,12 +160,11 @@ impl Activity {
                 parent: block.meta.parent.get(),
             },
         );
-        for executed in block
-            .transactions
-            .iter()
-            .filter(|executed| is_simple_vote(&executed.transaction))
-        {
-            if let Some(vote) = parse_vote(&executed.transaction).filter(|_| executed.meta.status.is_ok()) {
+        for executed in &block.transactions {
+            if is_simple_vote(&executed.transaction)
+                && executed.meta.status.is_ok()
+                && let Some(vote) = parse_vote(&executed.transaction)
+            {
                 self.votes.push(at, tower_vote(&vote.voted, Route::Block));
             }
         }
@@ -204,7 +203,8 @@ impl Activity {
     /// Logs one line for each leader once the clock has left the slot, so that load cannot flood the log.
     pub(crate) fn log_forwards(&mut self, clock: Slot) {
         if self.forwards.back().is_some_and(|row| row.slot != clock) {
-            for row in self.forwards.iter().rev().take(std::mem::take(&mut self.open_rows)) {
+            let open_rows = std::mem::take(&mut self.open_rows);
+            for row in self.forwards.iter().rev().take(open_rows) {
                 tracing::info!(slot = %row.slot, leader = %row.to, txs = row.transactions, "gulf stream forwarded");
             }
         }

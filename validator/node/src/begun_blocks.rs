@@ -44,7 +44,7 @@ impl BegunBlocks {
         self.0.retain(|_, latest| latest.highest >= root);
     }
 
-    /// A single block may be a stray one, from a leader whose clock ran ahead.
+    /// The leader's second-highest slot. The highest alone may be a stray block, from a leader whose clock ran ahead.
     pub(crate) fn reached(&self, leader: &Pubkey) -> Slot {
         self.0.get(leader).map_or(Slot::ZERO, |latest| latest.second)
     }

@@ -22,8 +22,7 @@ pub(crate) const fn is_produced(block: &FrozenBlock) -> bool {
 /// The block's numbers of ticks and of PoH hashes. `block.entries` counts only entries with transactions.
 pub(crate) fn ticks_and_hashes(block: &FrozenBlock) -> (u64, u64) {
     let entries = &block.details.entries;
-    (
-        entries.len() as u64 - block.entries,
-        entries.iter().map(|entry| entry.num_hashes).sum(),
-    )
+    let ticks = entries.len() as u64 - block.entries;
+    let hashes = entries.iter().map(|entry| entry.num_hashes).sum();
+    (ticks, hashes)
 }

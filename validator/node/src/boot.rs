@@ -1,4 +1,4 @@
-//! Builds a node from what is on disk: the rooted bank, the tower, and machines without any state yet.
+//! Builds a node from what is on disk. The root bank and the tower are restored, and the other protocols start empty.
 
 use crate::{
     boot_error::{BootError, RestartError},
@@ -53,7 +53,7 @@ use sundog_types::{
     store::Store,
 };
 
-/// The version that nodes announce: the release whose behaviour they match, and which client they are (unlisted).
+/// The version that a node announces in gossip: the Agave release whose behaviour it matches, with Sundog's client id.
 #[must_use]
 pub const fn version(rules: Rules) -> Version {
     Version {
@@ -85,7 +85,7 @@ pub struct Boot {
     pub entrypoints: Vec<SocketAddr>,
     /// Whether private and loopback addresses of peers are used.
     pub allow_private: bool,
-    /// Children of a node in a Turbine tree, instead of what the protocol says; at least 1.
+    /// Overrides the Turbine fanout. It must be at least 1.
     pub fanout: Option<usize>,
     /// How it takes part in gossip.
     pub gossip: GossipSettings,
@@ -93,9 +93,9 @@ pub struct Boot {
     pub sync: SyncBounds,
     /// Which blocks the ledger keeps.
     pub retention: Retention,
-    /// How many slots the node may be behind and still say that it keeps up.
+    /// How many slots the node may be behind and still report that it is healthy.
     pub health_distance_slots: u64,
-    /// Feeds every random choice of the node.
+    /// Seeds every random choice of the node.
     pub seed: [u8; 32],
 }
 
@@ -104,7 +104,7 @@ pub struct Boot {
 pub struct TowerPolicy {
     /// Without a tower file it does not even start.
     pub require: bool,
-    /// It votes anyway, once the lockouts that can be seen have expired.
+    /// It votes anyway, once the lockouts of its known votes have expired.
     pub vote_without: bool,
 }
 
@@ -130,7 +130,7 @@ impl GossipSettings {
     }
 }
 
-/// The limits for other nodes on bulk-sync links; beyond them they are refused by name.
+/// The limits for other nodes on bulk-sync links. A peer that exceeds one is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SyncBounds {
     /// The most bytes in a frame.
@@ -168,7 +168,7 @@ impl Boot {
         Arc::new(Identity::new(self.identity.insecure_clone()))
     }
 
-    /// Makes the node, and tells what it asks for at once. `signer` must have the node's identity.
+    /// Builds the node, and returns it with its first effects. `signer` must have the node's identity.
     ///
     /// # Errors
     /// If the disk holds something that the node must not start from.
@@ -181,60 +181,68 @@ impl Boot {
         let ledger = Ledger::new(Arc::clone(&self.store));
         let genesis_hash = self.genesis.hash();
         ledger.claim(&genesis_hash)?;
-        let (root, restarts, restarted) = self.restarted_root(&ledger, signer.scheme())?;
-        let wait = self.wait(&ledger, &root)?;
-        let config = self.config(signer, &root, restarts.forks.shred_version(&genesis_hash), now);
-        let Config {
-            identity,
-            shred_version: version,
-            ref signer,
-            ..
-        } = config;
+
+        let BootRoot {
+            root,
+            restarts,
+            has_new_hard_fork,
+        } = self.root_after_restart(&ledger, signer.scheme())?;
+        let wait = self.supermajority_wait(&ledger, &root)?;
+        let shred_version = restarts.forks.shred_version(&genesis_hash);
+        let config = self.config(signer, &root, shred_version, now);
+        let identity = config.identity;
+        let signer = &config.signer;
         let ledger_replay = LedgerReplay::new(now, &ledger, root.slot())?;
+
+        // A cluster restart leaves the tower file in place, and the ledger records its fingerprint. So the file stays
+        // void in later boots, until the node replaces it.
         let saved = self.tower.as_deref();
+        let are_votes_void =
+            has_new_hard_fork || saved.is_some_and(|saved| restarts.void_tower == Some(restart::fingerprint(saved)));
         let origin = Origin {
             config: &config,
             root: &root,
             restarts: &restarts,
             saved,
-            are_votes_void: restarted
-                || saved.is_some_and(|saved| restarts.void_tower == Some(restart::fingerprint(saved))),
+            are_votes_void,
             may_vote_without: self.tower_policy.vote_without,
             is_replaying_ledger: ledger_replay.is_running(),
         };
         let (consensus, last_vote) = self.consensus(&origin, &ledger)?;
-        // The record of led slots may be gone with an old ledger, so no slot up to the last vote is led again. And nobody
-        // makes a block in a slot that lies before a restart.
-        let led = ledger.last_led()?.or(last_vote).max(restarts.forks.last());
 
-        let versions = Versions::new(version, earlier_versions(&restarts.forks, &genesis_hash));
-        let served = Arc::new(Served(SingleShreds::new(ledger.clone())));
+        // The record of led slots may be gone with an old ledger, so no slot up to the last vote is led again. Nor is
+        // any slot up to the last hard fork.
+        let last_led = ledger.last_led()?.or(last_vote).max(restarts.forks.last());
+
+        let versions = Versions::new(shred_version, earlier_versions(&restarts.forks, &genesis_hash));
+        let repair_source = Arc::new(RepairSource(SingleShreds::new(ledger.clone())));
         let mut turbine = Turbine::new(
-            self.turbine(version),
+            self.turbine_config(shred_version),
             Arc::clone(signer),
-            served,
+            repair_source,
             self.seed_for(b"turbine"),
         );
         turbine.set_versions(versions.clone());
-        let mut sync = BulkSync::new(
-            self.sync(version, genesis_hash).validate()?,
-            identity,
-            self.seed_for(b"sync"),
-        );
+
+        let sync_config = self.sync_config(shred_version, genesis_hash).validate()?;
+        let mut sync = BulkSync::new(sync_config, identity, self.seed_for(b"sync"));
         sync.set_versions(versions);
+
         let gulfstream = GulfstreamConfig {
             slot: self.genesis.slot_duration(),
             forwarding: config.policies.network.forwarding,
             ..GulfstreamConfig::default()
         };
         let block_id = last_set_root(&ledger, &root)?;
+
         let mut gossip = Gossip::new(
-            self.gossip(version, now),
+            self.gossip_config(shred_version, now),
             Arc::clone(signer),
             self.seed_for(b"gossip"),
             now,
         )?;
         gossip.set_direct_votes(root.consensus().sends_votes_directly());
+
         Ok(Node {
             now,
             running_time: Default::default(),
@@ -247,7 +255,7 @@ impl Boot {
             sync: CatchUp::new(sync, root.slot(), &ledger),
             gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream")),
             consensus,
-            producer: BlockProducer::new(led),
+            producer: BlockProducer::new(last_led),
             replayer: Replayer::new(Frozen {
                 bank: Arc::clone(&root),
                 mine: false,
@@ -304,10 +312,11 @@ impl Boot {
         origin: &Origin<'_>,
         ledger: &Ledger,
     ) -> Result<(Consensus, Option<Slot>), BootError> {
-        let votes = origin.config.active_vote_account(origin.root).is_some();
-        if self.tower_policy.require && votes && origin.saved.is_none() && !origin.are_votes_void {
+        let is_voting = origin.config.active_vote_account(origin.root).is_some();
+        if self.tower_policy.require && is_voting && origin.saved.is_none() && !origin.are_votes_void {
             return Err(BootError::NoTower(origin.config.identity));
         }
+
         let slot_time = self.genesis.slot_duration();
         Ok(match origin.root.consensus() {
             ConsensusKind::Tower => {
@@ -315,6 +324,7 @@ impl Boot {
                 (Consensus::Tower(Box::new(tower)), last_vote)
             }
             ConsensusKind::Alpenglow => {
+                // The root of a hard fork is stored without its block id.
                 if let Some(outline) = ledger.outline(origin.root.slot())? {
                     origin.root.set_block_id(outline.id());
                 }
@@ -344,16 +354,16 @@ impl Boot {
         }
     }
 
-    fn turbine(&self, version: u16) -> TurbineConfig {
+    fn turbine_config(&self, shred_version: u16) -> TurbineConfig {
         TurbineConfig {
             fanout: self.fanout,
             tick: self.genesis.tick_duration(),
             ticks_per_slot: self.genesis.ticks_per_slot(),
-            ..TurbineConfig::new(version)
+            ..TurbineConfig::new(shred_version)
         }
     }
 
-    fn sync(&self, version: u16, genesis_hash: Hash) -> SyncConfig {
+    fn sync_config(&self, shred_version: u16, genesis_hash: Hash) -> SyncConfig {
         let role = if self.voter.is_some() {
             Role::Voting
         } else {
@@ -363,22 +373,23 @@ impl Boot {
             frame_bytes_max: self.sync.frame_bytes_max,
             messages_per_second: self.sync.messages_per_second,
             connections_per_address: self.sync.connections_per_address,
-            ..SyncConfig::new(genesis_hash, version, role)
+            ..SyncConfig::new(genesis_hash, shred_version, role)
         }
     }
 
-    fn gossip(&self, version: u16, now: Now) -> GossipConfig {
+    fn gossip_config(&self, shred_version: u16, now: Now) -> GossipConfig {
         let outset_us = self
             .gossip
             .outset_us
             .unwrap_or_else(|| now.unix_ms.saturating_mul(1_000));
         let contact = Contact {
             addresses: self.addresses,
-            version: self::version(Rules::of(&self.genesis)),
+            version: version(Rules::of(&self.genesis)),
             outset_us,
         };
-        let usual = GossipConfig::new(version, contact);
-        // How long an epoch takes once the first, shorter ones are over.
+        let defaults = GossipConfig::new(shred_version, contact);
+
+        // Gossip keeps a staked node's values for one epoch of full length, as it is after the warmup.
         let slots = u32::try_from(self.genesis.epoch_schedule.slots_per_epoch).unwrap_or(u32::MAX);
         let epoch = self.genesis.slot_duration().saturating_mul(slots);
         GossipConfig {
@@ -387,48 +398,62 @@ impl Boot {
             allow_private: self.allow_private,
             limits: Limits {
                 staked_lasts: epoch,
-                ..usual.limits
+                ..defaults.limits
             },
-            pull_items_min: self.gossip.pull_items_min.unwrap_or(usual.pull_items_min),
+            pull_items_min: self.gossip.pull_items_min.unwrap_or(defaults.pull_items_min),
             packet_limits: self.gossip.packet_limits,
-            ..usual
+            ..defaults
         }
     }
 
-    fn seed_for(&self, what: &[u8]) -> [u8; 32] {
+    /// Derives a seed for each protocol, so that their random draws are independent.
+    fn seed_for(&self, protocol: &[u8]) -> [u8; 32] {
         let mut seed = sha2::Sha256::default();
         sha2::Digest::update(&mut seed, self.seed);
-        sha2::Digest::update(&mut seed, what);
+        sha2::Digest::update(&mut seed, protocol);
         sha2::Digest::finalize(seed).into()
     }
 
-    /// The bank to start from, the restarts that it has gone through, and whether this start added one.
-    fn restarted_root(&self, ledger: &Ledger, scheme: Scheme) -> Result<(Arc<Bank>, Restarts, bool), BootError> {
-        let kept = ledger.restarts()?;
-        let root = self.root(ledger, &kept.forks)?;
-        let (forks, back_to) = restart::agree(&kept.forks, &self.restart.hard_forks, root.slot())?;
-        let Some(slot) = back_to else {
-            self.check_bank(&root)?;
-            return Ok((root, kept, false));
+    /// Loads the root bank. If the operator has named a new hard fork, this first rolls the ledger back to it.
+    fn root_after_restart(&self, ledger: &Ledger, scheme: Scheme) -> Result<BootRoot, BootError> {
+        let restarts = ledger.restarts()?;
+        let root = self.root(ledger, &restarts.forks)?;
+        let (forks, new_fork) = restart::agree(&restarts.forks, &self.restart.hard_forks, root.slot())?;
+        let Some(slot) = new_fork else {
+            self.check_expected_bank_hash(&root)?;
+            return Ok(BootRoot {
+                root,
+                restarts,
+                has_new_hard_fork: false,
+            });
         };
-        if let Some(wait) = self.restart.wait_at.filter(|wait| *wait != slot) {
+        if let Some(wait) = self.restart.wait_at
+            && wait != slot
+        {
             return Err(RestartError::WaitElsewhere { slot, wait }.into());
         }
+
         // A node that only joins fetches what it lacks; one that starts the cluster must have the block.
-        let joins = self.restart.wait_at.is_none() && !restart::is_here(ledger, &root, slot)?;
-        let way = if joins {
+        let fetches_block = self.restart.wait_at.is_none() && !restart::has_block(ledger, &root, slot)?;
+        let way = if fetches_block {
             WayBack::none(root, forks.clone())
         } else {
             restart::way_back(scheme, ledger, root, &forks, slot)?
         };
-        self.check_bank(&way.bank)?;
+
+        // Check before writing, so that a mismatch leaves the ledger unchanged.
+        self.check_expected_bank_hash(&way.bank)?;
         let bank = way.go((&*self.store, ledger), slot, self.tower.as_deref())?;
         tracing::info!(%slot, root = %bank.slot(), bank_hash = %bank.hash(), hard_forks = %forks, "restarted with a hard fork");
-        Ok((bank, ledger.restarts()?, true))
+        Ok(BootRoot {
+            root: bank,
+            restarts: ledger.restarts()?,
+            has_new_hard_fork: true,
+        })
     }
 
-    /// Whether the block to wait at is the one that the operators agreed on.
-    fn check_bank(&self, bank: &Bank) -> Result<(), RestartError> {
+    /// Enforces `--expected-bank-hash` if this is the bank of the `--wait-for-supermajority` slot.
+    fn check_expected_bank_hash(&self, bank: &Bank) -> Result<(), RestartError> {
         match (self.restart.wait_at, self.restart.bank_hash) {
             (Some(slot), Some(expected)) if slot == bank.slot() && expected != bank.hash() => {
                 Err(RestartError::OtherBank {
@@ -441,20 +466,25 @@ impl Boot {
         }
     }
 
-    /// What to wait for at the root. Nothing if there are blocks above it: then the cluster has already gone on from
-    /// there.
-    fn wait(&self, ledger: &Ledger, root: &Bank) -> Result<Option<Wait>, BootError> {
-        match self.restart.wait_at {
-            Some(slot) if slot > root.slot() => Err(RestartError::Early {
+    /// The wait that `--wait-for-supermajority` asks for, unless the cluster has already resumed.
+    fn supermajority_wait(&self, ledger: &Ledger, root: &Bank) -> Result<Option<Wait>, BootError> {
+        let Some(slot) = self.restart.wait_at else {
+            return Ok(None);
+        };
+        if slot > root.slot() {
+            return Err(RestartError::Early {
                 slot,
                 root: root.slot(),
             }
-            .into()),
-            Some(slot) if slot == root.slot() && ledger.shred_slots(slot.next(), 1)?.is_empty() => {
-                Ok(Some(Wait::at(slot)))
-            }
-            _ => Ok(None),
+            .into());
         }
+
+        // A root or a shred beyond the slot shows that the cluster has resumed.
+        let has_resumed = slot < root.slot() || !ledger.shred_slots(slot.next(), 1)?.is_empty();
+        if has_resumed {
+            return Ok(None);
+        }
+        Ok(Some(Wait::at(slot)))
     }
 
     /// The bank on disk, or, in an empty directory, the one that genesis describes.
@@ -467,6 +497,7 @@ impl Boot {
                 .set_hard_forks(forks.clone());
             return Ok(bank);
         }
+
         let bank = Bank::genesis_block(&self.genesis, accounts).map_err(|e| BootError::Bank(e.to_string()))?;
         let mut batch = bank.root_batch();
         sundog_ledger::set_root(&mut batch, bank.slot(), &[]);
@@ -483,13 +514,27 @@ impl Boot {
     }
 }
 
+/// The bank that a node starts from.
+struct BootRoot {
+    root: Arc<Bank>,
+    /// The cluster restarts that the ledger has gone through.
+    restarts: Restarts,
+    /// Whether this boot added one of them.
+    has_new_hard_fork: bool,
+}
+
 /// The Merkle root of the root's last FEC set. Genesis has no shreds, nor has a block that came without them.
 fn last_set_root(ledger: &Ledger, root: &Bank) -> Result<Option<Hash>, LedgerError> {
     let stored = last_shred(ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
-    Ok(stored.or_else(|| {
-        root.block_id()
-            .filter(|id| *id != Hash::default() && !root.consensus().has_block_markers())
-    }))
+    if stored.is_some() {
+        return Ok(stored);
+    }
+
+    // Under Tower BFT, the block id is that Merkle root. An Alpenglow block id commits to all FEC sets instead.
+    if root.consensus().has_block_markers() {
+        return Ok(None);
+    }
+    Ok(root.block_id().filter(|id| *id != Hash::default()))
 }
 
 /// The shred versions that a chain had before its hard forks, each with the last slot that has it.
@@ -498,7 +543,9 @@ fn earlier_versions(forks: &HardForks, genesis: &Hash) -> Vec<(Slot, u16)> {
     let mut versions = Vec::new();
     for (slot, count) in forks.iter() {
         versions.push((slot, before.shred_version(genesis)));
-        (0..count).for_each(|_| before.add(slot));
+        for _ in 0..count {
+            before.add(slot);
+        }
     }
     versions
 }
@@ -514,20 +561,17 @@ pub fn stored(ledger: &Ledger) -> Result<Vec<Vec<Bytes>>, LedgerError> {
 }
 
 /// Serves repair requests from the ledger.
-struct Served(SingleShreds);
+struct RepairSource(SingleShreds);
 
-impl Served {
-    fn own_outline(&self, block: BlockRef) -> Option<Outline> {
-        self.0
-            .ledger()
-            .outline(block.slot)
-            .ok()
-            .flatten()
-            .filter(|outline| outline.id() == block.id)
+impl RepairSource {
+    /// The outline of `block`, if the ledger has it as the slot's main version rather than as an alternate.
+    fn main_outline(&self, block: BlockRef) -> Option<Outline> {
+        let outline = self.0.ledger().outline(block.slot).ok().flatten();
+        outline.filter(|outline| outline.id() == block.id)
     }
 }
 
-impl ShredSource for Served {
+impl ShredSource for RepairSource {
     fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes> {
         self.0.get(slot, index).ok().flatten()
     }
@@ -545,12 +589,16 @@ impl ShredSource for Served {
     }
 
     fn outline(&self, block: BlockRef) -> Option<Outline> {
-        self.own_outline(block)
+        self.main_outline(block)
             .or_else(|| self.0.ledger().alternate_outline(block).ok().flatten())
     }
 
     fn shred_by_id(&self, block: BlockRef, index: ShredIndex) -> Option<Bytes> {
-        let alternate = self.0.ledger().alternate_shred(block, index).ok().flatten();
-        alternate.or_else(|| self.own_outline(block).and_then(|_| self.data_shred(block.slot, index)))
+        if let Ok(Some(shred)) = self.0.ledger().alternate_shred(block, index) {
+            return Some(shred);
+        }
+        // The slot's main shreds serve the request only if they have this block id.
+        self.main_outline(block)?;
+        self.data_shred(block.slot, index)
     }
 }

@@ -11,7 +11,7 @@ pub enum BootError {
     /// The ledger cannot be used.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    /// The storage below it fails.
+    /// The ledger's storage fails.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The rooted bank cannot be read.
@@ -29,7 +29,7 @@ pub enum BootError {
     /// The cluster is restarting, and this ledger cannot follow.
     #[error(transparent)]
     Restart(#[from] RestartError),
-    /// The bounds of bulk sync cannot work.
+    /// The bulk-sync limits are invalid.
     #[error(transparent)]
     Sync(#[from] SyncConfigError),
     /// The gossip settings contradict each other.
@@ -57,7 +57,7 @@ pub enum RestartError {
          ledger with a copy from another node"
     )]
     Conflict { slot: Slot, root: Slot, kept: HardForks },
-    /// The rooted chain has no whole block at the slot, but at others.
+    /// The rooted chain has no complete block at the slot. `possible` lists slots that have one.
     #[error(
         "this ledger cannot be restarted at slot {slot}: its rooted chain has no complete block there; it can be \
          restarted at {possible}; pass the slot that all operators agreed on, or replace the ledger with a copy from \
@@ -67,7 +67,7 @@ pub enum RestartError {
     /// The block is there, but is not valid.
     #[error("cannot replay slot {slot} ({why}); replace the ledger with a copy from another node")]
     Invalid { slot: Slot, why: String },
-    /// The block is not the one that the other operators have.
+    /// The block's bank hash is not the one that the operators agreed on.
     #[error(
         "slot {slot} has bank hash {ours} on this node, but --expected-bank-hash is {expected}; compare the slot, hard \
          forks and genesis with the other operators, or replace the ledger with a copy from another node; nothing was \

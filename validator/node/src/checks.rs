@@ -1,4 +1,4 @@
-//! Checks of data from gossip that the pool has not finished yet.
+//! Limits how much data from gossip may wait for verification in the worker pool.
 
 use crate::job::{Done, Job};
 use std::collections::BTreeMap;
@@ -13,13 +13,13 @@ const RESERVED: usize = 256;
 
 /// The most datagrams of one host that are checked at a time: a quarter of all datagrams, so that a host that floods
 /// within its rate, with data that is expensive to verify, does not fill the pool.
-const OF_HOST_MAX: usize = (CHECKS_MAX - RESERVED) / 4;
+const PER_HOST_MAX: usize = (CHECKS_MAX - RESERVED) / 4;
 
 /// How many checks are under way, and how many of them are datagrams of each host.
 #[derive(Default)]
 pub(super) struct Checks {
-    under_way: usize,
-    of_host: BTreeMap<Host, usize>,
+    pending: usize,
+    per_host: BTreeMap<Host, usize>,
 }
 
 impl Checks {
@@ -27,15 +27,15 @@ impl Checks {
     pub(super) fn begin(&mut self, job: &Job) -> bool {
         if let Job::CheckGossip { from, .. } = job {
             let host = Host::of(from);
-            let of_host = self.of_host.get(&host).copied().unwrap_or(0);
-            if self.under_way + RESERVED >= CHECKS_MAX || of_host >= OF_HOST_MAX {
+            let per_host = self.per_host.get(&host).copied().unwrap_or(0);
+            if self.pending + RESERVED >= CHECKS_MAX || per_host >= PER_HOST_MAX {
                 return false;
             }
-            self.of_host.insert(host, of_host + 1);
-        } else if self.under_way >= CHECKS_MAX {
+            self.per_host.insert(host, per_host + 1);
+        } else if self.pending >= CHECKS_MAX {
             return false;
         }
-        self.under_way += 1;
+        self.pending += 1;
         true
     }
 
@@ -44,14 +44,16 @@ impl Checks {
         match done {
             Done::Gossip { from, .. } => {
                 let host = Host::of(from);
-                if let Some(left) = self.of_host.remove(&host).filter(|count| *count > 1) {
-                    self.of_host.insert(host, left - 1);
+                if let Some(count) = self.per_host.remove(&host)
+                    && count > 1
+                {
+                    self.per_host.insert(host, count - 1);
                 }
             }
             Done::Vote(_) | Done::Proof { .. } => {}
             _ => return,
         }
-        self.under_way -= 1;
+        self.pending -= 1;
     }
 }
 
@@ -62,14 +64,14 @@ mod tests {
     use std::net::SocketAddr;
     use sundog_gossip::DropReason;
 
-    fn home(host: usize) -> SocketAddr {
+    fn address(host: usize) -> SocketAddr {
         let host = u8::try_from(host).expect("small");
         SocketAddr::from(([10, 0, 0, host], 8_000))
     }
 
     fn datagram(host: usize) -> Job {
         Job::CheckGossip {
-            from: home(host),
+            from: address(host),
             bytes: Bytes::new(),
         }
     }
@@ -83,22 +85,25 @@ mod tests {
         let mut checks = Checks::default();
         for host in 0..5 {
             let begun = (0..CHECKS_MAX).filter(|_| checks.begin(&datagram(host))).count();
-            assert_eq!(begun, if host < 4 { OF_HOST_MAX } else { 0 }, "host {host}");
+            assert_eq!(begun, if host < 4 { PER_HOST_MAX } else { 0 }, "host {host}");
         }
         assert_eq!((0..CHECKS_MAX).filter(|_| checks.begin(&vote())).count(), RESERVED);
-        (0..RESERVED).for_each(|_| checks.end(&Done::Vote(None)));
+
+        for _ in 0..RESERVED {
+            checks.end(&Done::Vote(None));
+        }
         checks.end(&Done::Gossip {
-            from: home(2),
+            from: address(2),
             packet: Err(DropReason::Undecodable),
         });
         assert!(!checks.begin(&datagram(1)), "it still has its share");
         assert!(checks.begin(&datagram(2)) && !checks.begin(&datagram(2)));
-        for host in (0..4).flat_map(|host| [host; OF_HOST_MAX]) {
+        for host in (0..4).flat_map(|host| [host; PER_HOST_MAX]) {
             checks.end(&Done::Gossip {
-                from: home(host),
+                from: address(host),
                 packet: Err(DropReason::Undecodable),
             });
         }
-        assert_eq!((checks.under_way, checks.of_host.len()), (0, 0));
+        assert_eq!((checks.pending, checks.per_host.len()), (0, 0));
     }
 }

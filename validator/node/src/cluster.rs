@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use sundog_types::{Now, Pubkey, Slot, health::Leaderless, peer::Peer, stakes::EpochStakes};
 
 /// Nodes that start within this time of each other were started together.
-const TOGETHER: Duration = Duration::from_secs(2);
+const JOINT_START_WINDOW: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(crate) struct Cluster {
@@ -31,45 +31,51 @@ impl Cluster {
 
     /// Replaces the peers. Returns true the first time that they make a supermajority.
     pub(crate) fn set_peers(&mut self, peers: Arc<Vec<Peer>>, me: Pubkey, stakes: &EpochStakes) -> bool {
-        for peer in peers
-            .iter()
-            .filter(|peer| peer.identity != me && !self.is_in_gossip(&peer.identity))
-        {
-            let address = peer.addresses.gossip.map(tracing::field::display);
-            tracing::info!(peer = %peer.identity, address, stake = peer.stake, "gossip found a new peer");
+        for peer in peers.iter() {
+            if peer.identity != me && !self.is_in_gossip(&peer.identity) {
+                let address = peer.addresses.gossip.map(tracing::field::display);
+                tracing::info!(peer = %peer.identity, address, stake = peer.stake, "gossip found a new peer");
+            }
         }
         self.peers = peers;
         if self.saw_supermajority {
             return false;
         }
-        let online = stakes
-            .by_node()
-            .into_iter()
-            .filter(|(node, _)| *node == me || self.is_in_gossip(node));
-        let online: u128 = online.map(|(_, stake)| u128::from(stake)).sum();
+
+        let mut online = 0;
+        for (node, stake) in stakes.by_node() {
+            if node == me || self.is_in_gossip(&node) {
+                online += u128::from(stake);
+            }
+        }
         self.saw_supermajority = online * 3 > u128::from(stakes.total()) * 2;
         self.saw_supermajority
     }
 
-    /// Whether this node has only just started, and so has a supermajority with every other staked node in gossip.
+    /// Whether this node and every staked peer have only just started, and together are a supermajority.
     pub(crate) fn has_just_started(&self, now: Now, config: &Config) -> bool {
-        if now.since(config.started) >= TOGETHER || !self.saw_supermajority || self.wait.is_some() {
+        if now.since(config.started) >= JOINT_START_WINDOW || !self.saw_supermajority || self.wait.is_some() {
             return false;
         }
-        let is_new =
-            |peer: &Peer| Duration::from_millis(config.started.unix_ms.abs_diff(peer.outset_us / 1_000)) < TOGETHER;
+        let is_new = |peer: &Peer| {
+            Duration::from_millis(config.started.unix_ms.abs_diff(peer.outset_us / 1_000)) < JOINT_START_WINDOW
+        };
         self.peers.iter().filter(|peer| peer.stake > 0).all(is_new)
     }
 
     /// Ends the wait after a hard fork if enough of the stake is online, and otherwise reports on it now and then.
     pub(crate) fn check_wait(&mut self, now: Now, me: Pubkey, stakes: &EpochStakes) -> Option<Event> {
         let wait = self.wait.as_mut()?;
-        let is_report_due = wait.look(now, me, &stakes.by_node(), &self.peers);
+        let is_report_due = wait.refresh(now, me, &stakes.by_node(), &self.peers);
         let online_stake = Box::new(wait.online_stake.clone());
         if online_stake.suffices() {
             self.wait = None;
             return Some(Event::GoesOn(online_stake));
         }
-        is_report_due.then_some(Event::Waiting(online_stake))
+        if is_report_due {
+            Some(Event::Waiting(online_stake))
+        } else {
+            None
+        }
     }
 }

@@ -80,8 +80,9 @@ pub(crate) fn is_hot_spare(identity: &Pubkey, voter: &Voter, bank: &Bank) -> boo
         .by_vote_account
         .get(&voter.account)
         .is_some_and(|staked| staked.node == *identity);
-    !is_on_duty
-        && bank
-            .validator_identity(&voter.account)
-            .is_some_and(|named| named != *identity)
+    if is_on_duty {
+        return false;
+    }
+    bank.validator_identity(&voter.account)
+        .is_some_and(|named| named != *identity)
 }

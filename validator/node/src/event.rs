@@ -18,7 +18,7 @@ pub enum Event {
     SlotStarted { slot: Slot, leader: Pubkey, mine: bool },
     /// Execution of a block began, on the block of slot `parent`; `root` is the node's root then.
     BankCreated { slot: Slot, parent: Slot, root: Slot },
-    /// A block is whole, executed and frozen.
+    /// A block is complete, executed and frozen.
     BlockComplete {
         slot: Slot,
         parent: Slot,
@@ -33,7 +33,7 @@ pub enum Event {
     },
     /// A slot has no block on the chosen fork.
     Skipped { slot: Slot, leader: Pubkey },
-    /// An executed block with this bank hash was thrown away, because the cluster chose another version of it or of one
+    /// An executed block with this bank hash was dumped, because the cluster chose another version of it or of one
     /// of its ancestors.
     Lost { slot: Slot, hash: Hash },
     /// A block can never become valid.
@@ -62,7 +62,7 @@ pub enum Event {
     /// No peer still has the blocks that this node needs next: it has executed up to `applied`, and the lowest slot that
     /// any of them has is higher.
     Stranded { lowest: Slot, applied: Slot },
-    /// This node skips a slot of its own: too few nodes have its last block, and building on that alone would help
+    /// This node skips its leader slot: too few nodes have its last block, and building on that alone would help
     /// nobody.
     Unpropagated { slot: Slot, last: Slot },
     /// This node executes a block differently from the others, and stops voting.
@@ -101,15 +101,13 @@ impl Event {
                 ..
             } => {
                 crate::block_work::log_production(block, tally.shreds);
-                let (
-                    Tally {
-                        shreds,
-                        recovered,
-                        repaired,
-                        ms,
-                    },
-                    txs,
-                ) = (tally, transactions);
+                let Tally {
+                    shreds,
+                    recovered,
+                    repaired,
+                    ms,
+                } = tally;
+                let txs = transactions;
                 tracing::info!(%slot, %parent, shreds, recovered, repaired, txs, ms, %bank_hash, "block complete");
             }
             Self::Skipped { slot, leader } => tracing::info!(%slot, %leader, "skipped"),
@@ -148,11 +146,11 @@ impl Event {
                 %slot, %hash, %root,
                 "an optimistically confirmed block was not rooted: over 4% of the stake violated the voting rules"
             ),
-            Self::Waiting(who) => {
-                tracing::info!(slot = %who.slot, percent = who.percent(), "waiting for supermajority: {who}")
+            Self::Waiting(online) => {
+                tracing::info!(slot = %online.slot, percent = online.percent(), "waiting for supermajority: {online}")
             }
-            Self::GoesOn(who) => {
-                tracing::info!(slot = %who.slot, percent = who.percent(), "the cluster goes on: {who}")
+            Self::GoesOn(online) => {
+                tracing::info!(slot = %online.slot, percent = online.percent(), "the cluster goes on: {online}")
             }
             Self::Leaderless(leaderless) => tracing::error!("{leaderless}"),
             Self::Gossip(warning) => tracing::warn!(kind = warning.kind().name(), "{warning}"),

@@ -15,11 +15,11 @@ pub fn fee_payer_problem(bank: &Bank, transaction: &VersionedTransaction, error:
             | TransactionError::InsufficientFundsForRent { account_index: 0 }
             | TransactionError::InvalidAccountForFee
     );
-    let payer = transaction
-        .message
-        .static_account_keys()
-        .first()
-        .filter(|_| is_about_payer)?;
+    if !is_about_payer {
+        return None;
+    }
+
+    let payer = transaction.message.static_account_keys().first()?;
     let quote = bank.quote(&transaction.message).ok()?;
     let fee = quote.base_fee.saturating_add(quote.priority_fee);
     let detail = match error {
@@ -27,9 +27,13 @@ pub fn fee_payer_problem(bank: &Bank, transaction: &VersionedTransaction, error:
         TransactionError::InvalidAccountForFee => "is not a plain system account or a nonce account".to_owned(),
         TransactionError::InsufficientFundsForFee => {
             let balance = bank.balance(payer);
-            let missing = fee.checked_sub(balance).filter(|missing| *missing > 0 && balance > 0)?;
+            if balance == 0 || balance >= fee {
+                return None;
+            }
+            let missing = fee - balance;
             format!("has {balance} lamports, and the fee is {fee} ({missing} missing)")
         }
+        // `InsufficientFundsForRent`: the fee would leave a balance that is neither zero nor rent-exempt.
         _ => {
             let balance = bank.balance(payer);
             let minimum = bank.rent_minimum(0);

@@ -26,7 +26,7 @@ pub(crate) const START: Now = Now {
 /// The identity and the vote account of each validator.
 pub(crate) type Keys = Vec<(Keypair, Keypair)>;
 
-/// The last of the validators with these stakes, in SOL, on an empty disk.
+/// Creates a genesis whose validators have these stakes, in SOL. Returns the last validator's `Boot`, on an empty disk.
 pub(crate) fn boot(rules: GenesisRules, stakes: &[u64], change: impl FnOnce(&mut LocalnetGenesis)) -> (Boot, Keys) {
     let key = |number: usize| Keypair::new_from_array([number as u8 + 1; 32]);
     let keys: Vec<_> = (0..stakes.len())
@@ -45,13 +45,11 @@ pub(crate) fn boot(rules: GenesisRules, stakes: &[u64], change: impl FnOnce(&mut
     let mut genesis = LocalnetGenesis::new((START.unix_ms / 1_000) as i64, key(200).pubkey(), validators);
     genesis.hashes_per_tick = Some(HASHES_PER_TICK);
     change(&mut genesis);
+
     let (identity, vote) = keys.last().expect("there is one");
+    let rules = rules.with_voters(keys.iter().map(|(_, vote)| vote));
     let boot = Boot {
-        genesis: Arc::new(
-            genesis
-                .build(&rules.with_voters(keys.iter().map(|(_, vote)| vote)))
-                .expect("it is consistent"),
-        ),
+        genesis: Arc::new(genesis.build(&rules).expect("it is consistent")),
         identity: Arc::new(identity.insecure_clone()),
         voter: Some(Voter {
             account: vote.pubkey(),
@@ -118,11 +116,8 @@ impl Fixture {
     }
 
     pub(crate) fn alpenglow(stakes: &[u64]) -> Self {
-        Self::of(boot(
-            GenesisRules::new(Rules::default()).with_alpenglow(),
-            stakes,
-            |_| (),
-        ))
+        let rules = GenesisRules::new(Rules::default()).with_alpenglow();
+        Self::of(boot(rules, stakes, |_| ()))
     }
 
     pub(crate) fn of((boot, keys): (Boot, Keys)) -> Self {

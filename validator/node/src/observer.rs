@@ -1,6 +1,7 @@
-//! Turns a node's effects into notes for those who watch. It stands beside the node, which knows nothing of it.
+//! Turns a node's effects into telemetry notes. The driver runs it next to the node, which does not depend on it.
 
 use super::{Effect, Event, View, VoteObserver};
+use crate::block_work::is_produced;
 use solana_transaction_error::TransactionError;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
@@ -38,14 +39,10 @@ impl Observer {
     /// An observer of the node with this identity.
     #[must_use]
     pub fn new(identity: &Pubkey) -> Self {
-        let (vote_observer, hashes) = (
-            VoteObserver::new(NodeId::of(identity)),
-            BoundedMap::new(HASHES_MAX, Evict::Lowest),
-        );
         Self {
-            vote_observer,
+            vote_observer: VoteObserver::new(NodeId::of(identity)),
             view: None,
-            hashes,
+            hashes: BoundedMap::new(HASHES_MAX, Evict::Lowest),
             leaders_end: 0,
             gossip_at: 0,
         }
@@ -68,20 +65,16 @@ impl Observer {
         let mut failures: Vec<Failure> = match effect {
             Effect::Event(Event::BlockComplete { block, .. }) => {
                 let failed = |executed: &ExecutedTransaction| {
-                    let error = executed
-                        .meta
-                        .status
-                        .as_ref()
-                        .err()
-                        .filter(|_| !is_simple_vote(&executed.transaction))?;
-                    let (signature, slot) = (executed.transaction.signatures[0], Some(block.slot.get()));
-                    let (kind, why) = (FailureKind::Failed, error_words(error));
+                    let error = executed.meta.status.as_ref().err()?;
+                    if is_simple_vote(&executed.transaction) {
+                        return None;
+                    }
                     Some(Failure {
                         at: unix_ms,
-                        signature,
-                        kind,
-                        slot,
-                        why,
+                        signature: executed.transaction.signatures[0],
+                        kind: FailureKind::Failed,
+                        slot: Some(block.slot.get()),
+                        why: error_text(error),
                         is_expiry: false,
                         simulated: None,
                     })
@@ -111,6 +104,7 @@ impl Observer {
             }
             _ => Vec::new(),
         };
+        // They were collected newest first, so that the limit keeps the last ones.
         failures.reverse();
         failures
     }
@@ -119,57 +113,48 @@ impl Observer {
         if view.confirmed.cheats().timeline().is_some() {
             self.vote_observer.timeline = view.timeline();
         }
-        let slots = [
-            view.clock_slot,
-            view.processed.slot(),
-            view.confirmed.slot(),
-            view.finalized.slot(),
-        ];
-        let [clock, tip, confirmed, finalized] = slots.map(Slot::get);
-        // The slot of a whole block is over, even if this node's clock is a moment behind its leader's.
-        let clock = clock.max(tip + 1);
+
+        // The slot of a complete block is over, even if this node's clock is a moment behind its leader's.
+        let tip = view.processed.slot().get();
+        let clock = view.clock_slot.get().max(tip + 1);
         self.note_leaders(view, clock);
-        let holds = view.holds.clone();
+
         let state = State {
             clock,
             tip,
-            confirmed,
-            finalized,
-            holds,
+            confirmed: view.confirmed.slot().get(),
+            finalized: view.finalized.slot().get(),
+            holds: view.holds.clone(),
             trouble: problem(view).map(str::to_owned),
         };
         let totals = Totals {
             blocks: view.confirmed.block_height(),
             transactions: view.confirmed.transaction_count(),
         };
-        self.vote_observer.reached(
-            state,
-            totals,
-            view.vote_view.tower().and_then(|tower| tower.decision.as_ref()),
-        );
+        let decision = view.vote_view.tower().and_then(|tower| tower.decision.as_ref());
+        self.vote_observer.reached(state, totals, decision);
+
         if self.vote_observer.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {
             self.gossip_at = self.vote_observer.at;
-            let knows = view
-                .peers
-                .iter()
-                .map(|peer| NodeId::of(&peer.identity))
-                .filter(|peer| *peer != self.vote_observer.me);
-            let pushes = view
-                .gossip_now
-                .pushed_to
-                .iter()
-                .map(|(_, peer, _)| NodeId::of(peer))
-                .collect_set();
-            self.vote_observer.note(NoteKind::Gossip {
-                knows: knows.collect(),
-                pushes: pushes.into_iter().collect(),
-            });
+            self.note_gossip(view);
         }
+
+        // Note only the Alpenglow rounds that have changed since the previous view, oldest first.
         let noted = self.view.as_ref().map_or(&[][..], |before| before.rounds());
         for round in view.rounds().iter().rev().filter(|round| !noted.contains(round)) {
             self.vote_observer.note(NoteKind::Round(round.clone()));
         }
         self.view = Some(Arc::clone(view));
+    }
+
+    fn note_gossip(&mut self, view: &View) {
+        let peers = view.peers.iter().map(|peer| NodeId::of(&peer.identity));
+        let knows = peers.filter(|peer| *peer != self.vote_observer.me).collect();
+
+        // A peer can be in the active set of several stake buckets.
+        let active_set = view.gossip_now.pushed_to.iter().map(|(_, peer, _)| NodeId::of(peer));
+        let pushes = active_set.collect_set().into_iter().collect();
+        self.vote_observer.note(NoteKind::Gossip { knows, pushes });
     }
 
     fn note_leaders(&mut self, view: &View, clock: u64) {
@@ -198,7 +183,9 @@ impl Observer {
                     .by_vote_account
                     .get(&vote.vote_account)
                     .map(|stake| NodeId::of(&stake.node));
-                if let Some(voter) = voter.filter(|voter| *voter != self.vote_observer.me) {
+                if let Some(voter) = voter
+                    && voter != self.vote_observer.me
+                {
                     self.vote_observer.note(NoteKind::Vote(Vote::new(voter, vote)));
                 }
             }
@@ -224,23 +211,24 @@ impl Observer {
                     tower: Vec::new(),
                 }));
             }
-            _ => describe(event, &self.vote_observer.timeline)
-                .into_iter()
-                .for_each(|what| self.vote_observer.note(what)),
+            _ => {
+                if let Some(note) = describe(event, &self.vote_observer.timeline) {
+                    self.vote_observer.note(note);
+                }
+            }
         }
     }
 
-    fn block(
-        &mut self,
-        FrozenBlock {
+    fn block(&mut self, block: &FrozenBlock) {
+        let FrozenBlock {
             slot,
             meta,
             transactions,
             ..
-        }: &FrozenBlock,
-    ) {
+        } = block;
         self.hashes.insert(*slot, meta.bank_hash);
-        let others = || {
+
+        let non_votes = || {
             transactions
                 .iter()
                 .filter(|executed| !is_simple_vote(&executed.transaction))
@@ -248,16 +236,15 @@ impl Observer {
         self.vote_observer.note(NoteKind::Block {
             key: (*slot, meta.bank_hash).into(),
             parent: (meta.parent, self.hashes.get(&meta.parent).copied().unwrap_or_default()).into(),
-            transactions: others().count() as u64,
-            last: others().next_back().map(|executed| executed.signature().to_string()),
+            transactions: non_votes().count() as u64,
+            last: non_votes().next_back().map(|executed| executed.signature().to_string()),
         });
-        // A block of ours that is replayed after a restart was made of shreds.
-        if meta.last_index.is_none()
-            && self
-                .view
-                .as_ref()
-                .and_then(|view| view.leaders.leader(*slot))
-                .is_some_and(|leader| NodeId::of(&leader) == self.vote_observer.me)
+
+        // A block of ours that is replayed after a restart came from shreds, and is not noted as produced again.
+        if is_produced(block)
+            && let Some(view) = &self.view
+            && let Some(leader) = view.leaders.leader(*slot)
+            && NodeId::of(&leader) == self.vote_observer.me
         {
             self.vote_observer.made(*slot, meta.parent);
         }
@@ -265,7 +252,7 @@ impl Observer {
 }
 
 /// An error with its instruction counted from 1, as the dashboard and `explain` count them.
-fn error_words(error: &TransactionError) -> String {
+fn error_text(error: &TransactionError) -> String {
     match error {
         TransactionError::InstructionError(index, error) => format!("instruction {}: {error}", u16::from(*index) + 1),
         error => error.to_string(),
@@ -273,15 +260,19 @@ fn error_words(error: &TransactionError) -> String {
 }
 
 fn problem(view: &View) -> Option<&'static str> {
-    Some(match view.health() {
-        _ if view.stranded.is_some() => "stranded",
-        _ if view.catching_up.is_some() => "catching up",
-        Health::Ok => return None,
-        Health::Behind(_) => "behind",
-        Health::Unknown => "starting",
-        Health::Waiting { .. } => "waiting",
-        Health::Leaderless(_) => "no leaders",
-    })
+    if view.stranded.is_some() {
+        return Some("stranded");
+    }
+    if view.catching_up.is_some() {
+        return Some("catching up");
+    }
+    match view.health() {
+        Health::Ok => None,
+        Health::Behind(_) => Some("behind"),
+        Health::Unknown => Some("starting"),
+        Health::Waiting { .. } => Some("waiting"),
+        Health::Leaderless(_) => Some("no leaders"),
+    }
 }
 
 /// The code and the text of an event that is not routine. The text has RPC's slot numbers.
@@ -296,7 +287,7 @@ fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
         Event::Duplicate { slot, why } => {
             Code::DuplicateDetected.event(format!("detected a duplicate block in slot {}: {why}", number(slot)))
         }
-        // Once for a window.
+        // Reported once per leader window, at its last slot.
         Event::Ballot {
             vote: alpenglow::Vote::Skip(slot),
             mine: true,
@@ -310,7 +301,7 @@ fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
             "cannot catch up: no peer has blocks before slot {}",
             number(lowest)
         )),
-        // Once for a turn of four.
+        // Reported once per leader window, at its first slot.
         Event::Unpropagated { slot, last } if slot.get().is_multiple_of(4) => Code::LeaderSlotSkipped.event(format!(
             "skipped its leader slot {slot}: its block {last} has not propagated",
             slot = number(slot),
@@ -325,10 +316,10 @@ fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
             slot = number(slot),
             root = number(root)
         )),
-        Event::GoesOn(who) => Code::ClusterRestarted.event(format!(
+        Event::GoesOn(online) => Code::ClusterRestarted.event(format!(
             "resumed from slot {}: {} % of the stake is online",
-            number(&who.slot),
-            who.percent()
+            number(&online.slot),
+            online.percent()
         )),
         Event::Leaderless(Leaderless { from, root }) => {
             let leaderless = Leaderless {

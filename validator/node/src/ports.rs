@@ -13,7 +13,7 @@ use sundog_types::{Hash, Pubkey, Slot, peer::Socket, store::Batch};
 
 pub use crate::event::Event;
 
-/// What may happen to a node.
+/// An input to a node.
 #[derive(Debug)]
 pub enum Input {
     /// A datagram on the gossip socket.
@@ -51,7 +51,7 @@ pub enum Input {
     Vote { from: Pubkey, bytes: Bytes },
 }
 
-/// What a node asks of the world.
+/// What a node asks its driver to do.
 #[derive(Debug)]
 pub enum Effect {
     /// Send a datagram.
@@ -101,11 +101,14 @@ pub enum Effect {
 }
 
 impl Effect {
-    /// A write that need not be durable yet, unless it is empty.
+    /// A write that need not be durable yet. `None` if `fill` adds nothing to the batch.
     pub(crate) fn write(fill: impl FnOnce(&mut Batch)) -> Option<Self> {
         let mut batch = Batch::default();
         fill(&mut batch);
-        (!batch.is_empty()).then_some(Self::Write { batch, durable: None })
+        if batch.is_empty() {
+            return None;
+        }
+        Some(Self::Write { batch, durable: None })
     }
 }
 

@@ -62,15 +62,18 @@ impl Reach {
         Self { peer_stake: 0, ..self }
     }
 
+    /// Whether this node may be cut off. With staked peers, that takes a quorum among the stake that it does not hear.
+    /// Without any, it is isolated unless it is a quorum by itself.
     fn is_isolated(self) -> bool {
         let quorum = self.consensus.quorum();
         if self.peer_stake == 0 {
             return !quorum.is_met(self.own_stake, self.total_stake);
         }
-        quorum.is_met(self.total_stake - self.own_stake - self.peer_stake, self.total_stake)
+        let unheard_stake = self.total_stake - self.own_stake - self.peer_stake;
+        quorum.is_met(unheard_stake, self.total_stake)
     }
 
-    fn percent(self) -> u64 {
+    fn online_percent(self) -> u64 {
         ((self.own_stake + self.peer_stake) * 100 / self.total_stake.max(1)).min(100) as u64
     }
 }
@@ -137,7 +140,7 @@ impl ReadinessTracker {
 
     fn decide(&mut self, now: Now) -> Readiness {
         let seen = self.last;
-        let online_percent = seen.reach.percent();
+        let online_percent = seen.reach.online_percent();
 
         // The first node to restart is alone by design, and the others restart only once it is ready.
         if seen.awaits_supermajority {
@@ -205,7 +208,7 @@ mod tests {
     }
 
     /// A node with a quarter of the stake that hears everyone, and has confirmed the cluster's newest slot.
-    fn level_at(slot: u64) -> Observation {
+    fn caught_up_at(slot: u64) -> Observation {
         let slot = Slot::new(slot);
         Observation {
             reach: reach(25, 75),
@@ -221,7 +224,8 @@ mod tests {
     /// Observes once a second for a minute, and returns each change with its second.
     fn changes(at: impl Fn(u64) -> Observation) -> String {
         let mut tracker = ReadinessTracker::default();
-        let (mut changes, mut last) = (Vec::new(), "");
+        let mut changes = Vec::new();
+        let mut last = "";
         for second in 0..60 {
             tracker.observe(Now::default().after(Duration::from_secs(second)), at(second));
             let name = tracker.readiness().name();
@@ -264,7 +268,7 @@ mod tests {
                 unreplayed_slots: 2 * second.saturating_sub(5),
                 ..voted(second.min(5))
             },
-            ..level_at(second.min(5))
+            ..caught_up_at(second.min(5))
         };
         assert_eq!(changes(at), "0 starting, 1 following, 22 behind");
     }
@@ -272,18 +276,18 @@ mod tests {
     #[test]
     fn a_node_that_loses_its_peers_is_cut_off_until_it_confirms_again() {
         let at = |second| match second {
-            0..10 => level_at(second),
-            10..25 => level_at(9),
+            0..10 => caught_up_at(second),
+            10..25 => caught_up_at(9),
             25..50 => Observation {
                 reach: reach(25, 0),
-                ..level_at(9)
+                ..caught_up_at(9)
             },
-            50..53 => level_at(9),
+            50..53 => caught_up_at(9),
             53..55 => Observation {
                 cluster_slot: voted(99),
-                ..level_at(9)
+                ..caught_up_at(9)
             },
-            _ => level_at(99),
+            _ => caught_up_at(99),
         };
         assert_eq!(
             changes(at),
@@ -295,7 +299,7 @@ mod tests {
     fn a_node_that_hears_a_third_of_the_stake_reports_a_halt_also_after_a_restart() {
         let half = |slot| Observation {
             reach: reach(25, 25),
-            ..level_at(slot)
+            ..caught_up_at(slot)
         };
         assert_eq!(
             changes(|second| half(second.min(10))),
@@ -319,7 +323,7 @@ mod tests {
     fn a_node_that_is_stuck_while_the_cluster_votes_on_is_behind() {
         let diverged = |second: u64| Observation {
             confirmed: Slot::new(second.min(5)),
-            ..level_at(second)
+            ..caught_up_at(second)
         };
         assert_eq!(changes(diverged), "0 starting, 1 following, 38 behind");
     }
@@ -329,7 +333,7 @@ mod tests {
         let at = |second: u64| Observation {
             reach: reach(25, 0),
             is_replaying_ledger: second < 3,
-            ..level_at(second.min(5))
+            ..caught_up_at(second.min(5))
         };
         assert_eq!(changes(at), "0 starting, 3 cut-off");
     }
@@ -338,7 +342,7 @@ mod tests {
     fn a_node_that_confirms_blocks_without_gossip_still_follows() {
         let at = |second| Observation {
             reach: reach(25, if second < 5 { 75 } else { 0 }),
-            ..level_at(second)
+            ..caught_up_at(second)
         };
         assert_eq!(changes(at), "0 starting, 1 following");
     }
@@ -348,13 +352,13 @@ mod tests {
         let waiting = Observation {
             reach: reach(25, 0),
             awaits_supermajority: true,
-            ..level_at(7)
+            ..caught_up_at(7)
         };
         assert_eq!(changes(|_| waiting), "0 awaiting-supermajority");
         assert_eq!(
             changes(|_| Observation {
                 is_stranded: true,
-                ..level_at(7)
+                ..caught_up_at(7)
             }),
             "0 stranded"
         );

@@ -14,7 +14,7 @@ use crate::{
     restart::{fingerprint, invalid, leader_of},
     survey::discard_unrooted,
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 use sundog_faults::hard_fork::{BlockId, StoppedNode};
 use sundog_ledger::{Block, FrozenBlock, Ledger, Restarts};
 use sundog_runtime::{Bank, RootedAccounts};
@@ -42,16 +42,20 @@ pub fn heaviest_tip(nodes: &[StoppedNode]) -> Option<(usize, Slot)> {
     let newest = nodes.iter().max_by_key(|node| node.root)?;
     let root = newest.root?;
     let fork_in = |node: &StoppedNode, tip: u64| {
-        let (mut fork, mut slot) = (Fork::new(), tip);
+        let mut fork = Fork::new();
+        let mut slot = tip;
         while slot > root {
             fork.push((slot, node.ids.get(&slot).copied()));
             slot = *node.parents.get(&slot)?;
         }
         fork.reverse();
+
+        // A node with a lower root may hold a duplicate block in the slot of the highest root.
         let is_same_root = node.root == newest.root || node.ids.get(&root) == newest.ids.get(&root);
-        (slot == root && is_same_root).then_some(fork)
+        if slot == root && is_same_root { Some(fork) } else { None }
     };
 
+    // A block weighs the stake of the nodes whose last vote is for it or for a descendant.
     let mut weights = BTreeMap::new();
     for (index, node) in nodes.iter().enumerate() {
         // A node may have lost a block that it voted for, so the other ledgers fill in.
@@ -60,27 +64,30 @@ pub fn heaviest_tip(nodes: &[StoppedNode]) -> Option<(usize, Slot)> {
                 .chain(nodes)
                 .find_map(|holder| fork_in(holder, *vote))
         };
-        let voted = node.votes.iter().flatten().rev().find_map(known_fork);
-        for block in voted.unwrap_or_default() {
-            *weights.entry(block).or_insert(0) += u128::from(newest.stakes.get(&index).copied().unwrap_or(0));
+        let voted_fork = node.votes.iter().flatten().rev().find_map(known_fork);
+        let stake = u128::from(newest.stakes.get(&index).copied().unwrap_or(0));
+        for block in voted_fork.unwrap_or_default() {
+            *weights.entry(block).or_insert(0) += stake;
         }
     }
 
+    // Forks compare block by block from the root, so the heavier sibling wins, and a fork beats its own prefix. Ties
+    // go to the higher tip, then to the lower node index.
     let mut best = None;
     for (index, node) in nodes.iter().enumerate() {
         let parents = node.parents.values().collect_set();
-        for tip in node
-            .parents
-            .keys()
-            .chain(&node.root)
-            .filter(|slot| !parents.contains(slot))
-        {
+        let slots = node.parents.keys().chain(&node.root);
+        for tip in slots.filter(|slot| !parents.contains(slot)) {
             let Some(fork) = fork_in(node, *tip) else { continue };
-            let weight = Vec::from_iter(fork.iter().map(|block| weights.get(block).copied().unwrap_or(0)));
-            best = best.max(Some((weight, *tip, std::cmp::Reverse(index))));
+            let fork_weights: Vec<u128> = fork
+                .iter()
+                .map(|block| weights.get(block).copied().unwrap_or(0))
+                .collect();
+            best = best.max(Some((fork_weights, *tip, Reverse(index))));
         }
     }
-    best.map(|(_, tip, index)| (index.0, Slot::new(tip)))
+    let (_, tip, Reverse(index)) = best?;
+    Some((index, Slot::new(tip)))
 }
 
 /// The ledger of a stopped node. Each method can be interrupted and run again.
@@ -122,6 +129,7 @@ impl StoppedLedger {
         let Some(chain) = self.chain_to(tip, source)? else {
             return Ok(false);
         };
+
         for slot in &chain {
             if self.ledger.data_shreds(*slot)? != source.data_shreds(*slot)? {
                 let mut batch = self.ledger.forget(*slot, 0)?;
@@ -161,15 +169,22 @@ impl StoppedLedger {
         let Some(root) = self.ledger.root()? else {
             return Ok(None);
         };
-        let (mut chain, mut slot) = (Vec::new(), tip);
+
+        let mut chain = Vec::new();
+        let mut slot = tip;
         while slot > root && chain.len() < BLOCKS_MAX {
             let Some(meta) = source.slot_meta(slot)? else { break };
-            chain.push(std::mem::replace(&mut slot, meta.parent));
+            chain.push(slot);
+            slot = meta.parent;
+        }
+        if slot != root {
+            return Ok(None);
         }
         chain.reverse();
-        Ok((slot == root).then_some(chain))
+        Ok(Some(chain))
     }
 
+    /// Replays `chain` on the stored root, and makes its last valid block the new root.
     fn root_chain(&self, chain: &[Slot]) -> Result<(), BootError> {
         let accounts = Arc::new(RootedAccounts::new(Arc::clone(&self.store)));
         let mut bank = Bank::restore(accounts).map_err(|error| BootError::Bank(error.to_string()))?;
@@ -191,11 +206,8 @@ impl StoppedLedger {
         }
 
         let mut batch = bank.root_batch();
-        sundog_ledger::set_root(
-            &mut batch,
-            bank.slot(),
-            &chain[..chain.partition_point(|slot| *slot < bank.slot())],
-        );
+        let ancestors = &chain[..chain.partition_point(|slot| *slot < bank.slot())];
+        sundog_ledger::set_root(&mut batch, bank.slot(), ancestors);
         Ok(self.store.commit(&batch, true)?)
     }
 
@@ -218,27 +230,27 @@ impl StoppedLedger {
         let replayed = replay.run(&self.verifier);
         let (bank, _) = replayed.outcome.map_err(|why| invalid(slot, why))?;
 
-        let outline = parent
-            .consensus()
-            .has_block_markers()
-            .then(|| self.outline(parent, slot))
-            .transpose()?;
+        // Under Tower BFT, the block id is the Merkle root of the last FEC set.
+        let outline = if parent.consensus().has_block_markers() {
+            Some(self.outline(parent, slot)?)
+        } else {
+            None
+        };
         let block_id = outline.as_ref().map(Outline::id).or_else(|| last.merkle_root().ok());
         bank.set_block_id(block_id.ok_or_else(|| invalid(slot, "it has no block id"))?);
 
-        let meta = meta_of(
-            &bank,
-            Tally {
-                shreds: last.index().get() + 1,
-                ..Tally::default()
-            },
-        );
+        let tally = Tally {
+            shreds: last.index().get() + 1,
+            ..Tally::default()
+        };
+        let meta = meta_of(&bank, tally);
         let block = Block {
             slot,
             meta,
             transactions: replayed.committed,
         };
         let block = FrozenBlock::new(block, bank.details(replayed.entries));
+
         let mut batch = self.ledger.block_batch(&block)?;
         sundog_ledger::put_meta(&mut batch, slot, &block.meta);
         if let Some(outline) = &outline {
@@ -255,7 +267,8 @@ impl StoppedLedger {
             .data_shreds(slot)?
             .into_iter()
             .filter_map(|bytes| Shred::raw(bytes).parse().ok());
-        let mut roots = Vec::from_iter(shreds.filter_map(|shred| shred.merkle_root().ok()));
+        // The shreds of one FEC set are adjacent, and share a Merkle root.
+        let mut roots: Vec<_> = shreds.filter_map(|shred| shred.merkle_root().ok()).collect();
         roots.dedup();
         Ok(Outline {
             parent: BlockRef {
@@ -329,7 +342,9 @@ mod tests {
 
     #[test]
     fn a_node_with_other_blocks_and_a_torn_tower_starts_from_the_common_root() {
-        let (source, other) = (ledger_with(&[0, 1, 2, 3]), ledger_with(&[0, 1, 3, 6]));
+        let source = ledger_with(&[0, 1, 2, 3]);
+        let other = ledger_with(&[0, 1, 3, 6]);
+        // Every step can be run again.
         for _ in 0..2 {
             source.root_fork(Slot::new(3)).unwrap();
             assert!(other.catch_up(&source).unwrap());
@@ -341,7 +356,8 @@ mod tests {
         );
 
         let (mut boot, _) = fixture::boot(GenesisRules::new(Rules::default()), &STAKES, |_| ());
-        (boot.store, boot.tower) = (other.store, Some(b"torn".to_vec()));
+        boot.store = other.store;
+        boot.tower = Some(b"torn".to_vec());
         let signer = boot.signer();
         assert_eq!(
             boot.start(signer, fixture::START).unwrap().0.slots().root(),

@@ -82,11 +82,8 @@ pub fn check_descent(root: &Bank, fetched: &Bank) -> Result<Descent, DescentErro
         descent = Descent::SameSlots;
     }
 
-    match fetched
-        .slot_hashes()
-        .into_iter()
-        .find(|(slot, _)| *slot == root.slot().get())
-    {
+    let slot_hashes = fetched.slot_hashes();
+    match slot_hashes.into_iter().find(|(slot, _)| *slot == root.slot().get()) {
         Some((_, hash)) if hash == root.hash() => Ok(Descent::Proven),
         Some(_) => Err(DescentError::OtherBankHash(root.slot())),
         None => Ok(descent),
@@ -99,14 +96,13 @@ pub fn check_descent(root: &Bank, fetched: &Bank) -> Result<Descent, DescentErro
 /// If the storage fails.
 pub fn begin_ledger(store: Arc<dyn Store>, Imported { bank, hard_forks }: Imported) -> Result<(), BootError> {
     Ledger::new(Arc::clone(&store)).claim(&bank.genesis_hash())?;
+
+    let restarts = Restarts {
+        forks: hard_forks,
+        void_tower: None,
+    };
     let mut batch = Batch::default();
-    put_restarts(
-        &mut batch,
-        &Restarts {
-            forks: hard_forks,
-            void_tower: None,
-        },
-    );
+    put_restarts(&mut batch, &restarts);
     put_header(&mut batch, bank.slot(), &bank.header());
     set_root(&mut batch, bank.slot(), &[]);
     Ok(store.commit(&batch, true)?)
@@ -119,14 +115,10 @@ pub fn begin_ledger(store: Arc<dyn Store>, Imported { bank, hard_forks }: Import
 /// If the storage fails.
 pub fn carry_over(old: &Ledger, new: Arc<dyn Store>) -> Result<(), BootError> {
     let forks = Ledger::new(Arc::clone(&new)).restarts()?.forks;
+    let void_tower = old.restarts()?.void_tower;
+
     let mut batch = Batch::default();
-    put_restarts(
-        &mut batch,
-        &Restarts {
-            forks,
-            void_tower: old.restarts()?.void_tower,
-        },
-    );
+    put_restarts(&mut batch, &Restarts { forks, void_tower });
     if let Some(slot) = old.last_led()? {
         put_led(&mut batch, slot);
     }

@@ -1,4 +1,4 @@
-//! A coordinated restart: back to the block that the operators agreed on, before the node exists.
+//! Rolls the ledger back to the block that the operators agreed on for a coordinated restart. This runs during boot.
 //!
 //! ```text
 //!   ledger: root R --- blocks --- S --- blocks above          --hard-fork S
@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Everything above the slot is forgotten: blocks, and the votes in the tower file. Both matter only on the old chain,
-//! which the operators agreed to leave. The shreds of blocks made after the restart have another version, so that
+//! which the operators agreed to leave. The shreds of blocks made after the restart have another shred version, so that
 //! nobody can mistake a slot that was led before for the same slot led again.
 
 use super::{
@@ -36,7 +36,7 @@ const BLOCKS_MAX: usize = 8_192;
 /// Rows purged at once.
 const PURGE_MAX: usize = 4_096;
 /// The most slots that an error message names.
-const NAMED_MAX: usize = 8;
+const LISTED_SLOTS_MAX: usize = 8;
 
 /// The operator's settings for coordinated restarts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,24 +61,26 @@ impl RestartOrder {
     }
 }
 
-/// The hard forks of a ledger once those that it was told of are added, and the slot to go back to, if one of them is
-/// new.
-pub fn agree(kept: &HardForks, told: &[Slot], root: Slot) -> Result<(HardForks, Option<Slot>), RestartError> {
-    let (mut all, mut back_to) = (kept.clone(), None);
-    for (slot, count) in HardForks::new(told).iter() {
-        for _ in kept.count(slot)..count {
-            if slot < root || kept.last().is_some_and(|last| slot < last) {
+/// Merges the operator's hard forks into those that the ledger has stored. Also returns the first new one, which is the
+/// slot to roll back to.
+pub fn agree(stored: &HardForks, requested: &[Slot], root: Slot) -> Result<(HardForks, Option<Slot>), RestartError> {
+    let mut merged = stored.clone();
+    let mut first_new = None;
+    for (slot, count) in HardForks::new(requested).iter() {
+        // A cluster can restart at one slot several times, so only the repetitions beyond the stored count are new.
+        for _ in stored.count(slot)..count {
+            if slot < root || stored.last().is_some_and(|last| slot < last) {
                 return Err(RestartError::Conflict {
                     slot,
                     root,
-                    kept: kept.clone(),
+                    kept: stored.clone(),
                 });
             }
-            all.add(slot);
-            back_to = back_to.or(Some(slot));
+            merged.add(slot);
+            first_new = first_new.or(Some(slot));
         }
     }
-    Ok((all, back_to))
+    Ok((merged, first_new))
 }
 
 /// The hash by which a void tower file is recognised.
@@ -86,7 +88,7 @@ pub(super) fn fingerprint(tower: &[u8]) -> Hash {
     Hash::new_from_array(Sha256::digest(tower).into())
 }
 
-/// What takes a ledger back to a slot: all of it is worked out, and nothing is written yet.
+/// A prepared rollback of the ledger. Nothing is written until [`Self::go`].
 pub struct WayBack {
     /// The block that will be the root, hashed with the hard forks.
     pub bank: Arc<Bank>,
@@ -96,7 +98,7 @@ pub struct WayBack {
     batch: Batch,
 }
 
-/// The whole blocks that descend from a root, each with its parent.
+/// The complete blocks that descend from a root, each with its parent.
 ///
 /// # Errors
 /// If the storage fails.
@@ -109,24 +111,24 @@ pub fn blocks_above(ledger: &Ledger, root: Slot) -> Result<BTreeMap<Slot, Slot>,
         let (Some(first), Some(last)) = (first, last_shred(ledger, slot)?) else {
             continue;
         };
-        let whole = ledger.data_shreds(slot)?.len() == last.index().get() as usize + 1;
-        let parent = first
-            .parent()
-            .filter(|parent| *parent == root || blocks.contains_key(parent));
-        if let Some(parent) = parent.filter(|_| whole) {
+
+        let is_complete = ledger.data_shreds(slot)?.len() == last.index().get() as usize + 1;
+        let Some(parent) = first.parent() else { continue };
+        // Slots ascend, so a parent that descends from the root is already in the map.
+        let descends_from_root = parent == root || blocks.contains_key(&parent);
+        if is_complete && descends_from_root {
             blocks.insert(slot, parent);
         }
     }
     Ok(blocks)
 }
 
-/// Whether the block of `slot` is here and could be made the root.
-pub(super) fn is_here(ledger: &Ledger, root: &Bank, slot: Slot) -> Result<bool, BootError> {
+/// Whether `slot` is the root, or has a complete block that descends from it.
+pub(super) fn has_block(ledger: &Ledger, root: &Bank, slot: Slot) -> Result<bool, BootError> {
     Ok(slot == root.slot() || blocks_above(ledger, root.slot())?.contains_key(&slot))
 }
 
-/// Works out the state of a ledger that goes back to `slot`: the blocks up to there are replayed on its rooted
-/// bank.
+/// Prepares a rollback to `slot`, by replaying the blocks up to there on the root bank.
 ///
 /// # Errors
 /// If there is no such block, or it is not valid.
@@ -138,46 +140,40 @@ pub fn way_back(
     slot: Slot,
 ) -> Result<WayBack, BootError> {
     let mut way = WayBack::none(root, forks.clone());
-    let blocks = if slot == way.bank.slot() {
+    let old_root = way.bank.slot();
+    let blocks = if slot == old_root {
         BTreeMap::new()
     } else {
-        blocks_above(ledger, way.bank.slot())?
+        blocks_above(ledger, old_root)?
     };
-    let from = way.bank.slot();
-    let mut at = slot;
-    while at > from {
-        let Some(parent) = blocks.get(&at) else {
-            return Err(RestartError::NotHere {
-                slot,
-                possible: named(from, &blocks),
-            }
-            .into());
+
+    let mut ancestor = slot;
+    while ancestor > old_root {
+        let Some(parent) = blocks.get(&ancestor) else {
+            let possible = list_restart_slots(old_root, &blocks);
+            return Err(RestartError::NotHere { slot, possible }.into());
         };
-        way.chain.push(at);
-        at = *parent;
+        way.chain.push(ancestor);
+        ancestor = *parent;
     }
     way.chain.reverse();
+
     let verifier = Verifier::of_keys().with_scheme(scheme);
     let mut leaders = Leaders::new(way.bank.epoch_schedule().clone());
     for slot in way.chain.clone() {
         let leader = leader_of(&mut leaders, &way.bank, slot).ok_or_else(|| invalid(slot, "its leader is unknown"))?;
         way.execute(ledger, slot, leader, &verifier)?;
     }
+
+    // Replay mixes the hard fork into a block's bank hash. The root is not replayed, so it is hashed again in place.
     if way.chain.is_empty() {
         Arc::get_mut(&mut way.bank)
             .expect("nobody else has it yet")
             .restart_here();
-        sundog_ledger::put_header(&mut way.batch, from, &way.bank.header());
-        let hash = way.bank.hash();
-        if let Some(meta) = ledger.slot_meta(from)? {
-            sundog_ledger::put_meta(
-                &mut way.batch,
-                from,
-                &SlotMeta {
-                    bank_hash: hash,
-                    ..meta
-                },
-            );
+        sundog_ledger::put_header(&mut way.batch, old_root, &way.bank.header());
+        let bank_hash = way.bank.hash();
+        if let Some(meta) = ledger.slot_meta(old_root)? {
+            sundog_ledger::put_meta(&mut way.batch, old_root, &SlotMeta { bank_hash, ..meta });
         }
     }
     Ok(way)
@@ -204,15 +200,16 @@ impl WayBack {
             parent: Arc::clone(&self.bank),
             leader,
         };
-        let replayed = Replay {
+        let replay = Replay {
             slot,
             attempt: 0,
             start,
             batches,
             last: true,
-        }
-        .run(verifier);
+        };
+        let replayed = replay.run(verifier);
         let (bank, _) = replayed.outcome.map_err(|why| invalid(slot, why))?;
+
         sundog_ledger::put_block(
             &mut self.batch,
             slot,
@@ -245,21 +242,21 @@ impl WayBack {
             }
             store.commit(&purge, false)?;
         }
+
         let mut batch = self.bank.root_batch();
         batch.writes.append(&mut self.batch.writes);
         sundog_ledger::set_root(&mut batch, slot, &self.chain);
+        // The restarted chain has another shred version, so leading those slots again is no equivocation.
         if ledger.last_led()?.is_some_and(|led| led > restarted_at) {
             sundog_ledger::put_led(&mut batch, restarted_at);
         }
-        let void_tower = tower.map(fingerprint);
-        sundog_ledger::put_restarts(
-            &mut batch,
-            &Restarts {
-                forks: self.forks,
-                void_tower,
-            },
-        );
+        let restarts = Restarts {
+            forks: self.forks,
+            void_tower: tower.map(fingerprint),
+        };
+        sundog_ledger::put_restarts(&mut batch, &restarts);
         store.commit(&batch, true)?;
+
         self.bank.squash();
         self.bank.written();
         Ok(self.bank)
@@ -270,10 +267,15 @@ pub(super) fn invalid(slot: Slot, why: impl Into<String>) -> BootError {
     RestartError::Invalid { slot, why: why.into() }.into()
 }
 
-/// The newest slots at which a ledger could be restarted.
-fn named(root: Slot, blocks: &BTreeMap<Slot, Slot>) -> String {
-    let newest: Vec<String> = blocks.keys().rev().take(NAMED_MAX).map(ToString::to_string).collect();
-    let more = if blocks.len() > NAMED_MAX {
+/// Lists the newest slots at which a ledger could be restarted, for an error message.
+fn list_restart_slots(root: Slot, blocks: &BTreeMap<Slot, Slot>) -> String {
+    let newest: Vec<String> = blocks
+        .keys()
+        .rev()
+        .take(LISTED_SLOTS_MAX)
+        .map(ToString::to_string)
+        .collect();
+    let more = if blocks.len() > LISTED_SLOTS_MAX {
         ", and earlier blocks,"
     } else {
         ""
@@ -284,6 +286,7 @@ fn named(root: Slot, blocks: &BTreeMap<Slot, Slot>) -> String {
     }
 }
 
+/// The leader of `slot`. If `leaders` lacks that epoch's schedule, it is computed from the bank's stakes and added.
 pub(super) fn leader_of(leaders: &mut Leaders, bank: &Bank, slot: Slot) -> Option<Pubkey> {
     let epoch = leaders.epoch(slot);
     if leaders.schedule(epoch).is_none() {

@@ -20,18 +20,28 @@ impl Skips {
 
     /// Reports the skipped slots if they are over a third, once the node has seen a whole window.
     pub(crate) fn hold(&self) -> Option<Hold> {
-        let ((first, first_height), (last, last_height)) = (self.blocks.front()?, self.blocks.back()?);
-        let slots = last.get() - first.get();
+        let (first, first_height) = self.blocks.front()?;
+        let (last, last_height) = self.blocks.back()?;
+        if last.get() - first.get() < SKIP_WINDOW_SLOTS {
+            return None;
+        }
+
         // A gap that began before the window counts only as far as it reaches into it.
-        let skipped = SKIP_WINDOW_SLOTS.saturating_sub(last_height.saturating_sub(*first_height));
-        let text = || format!("sees no block in {skipped} of the last {SKIP_WINDOW_SLOTS} slots");
-        (slots >= SKIP_WINDOW_SLOTS && skipped * 3 > SKIP_WINDOW_SLOTS).then(|| Hold::new(Cause::SkippedSlots, text()))
+        let blocks = last_height.saturating_sub(*first_height);
+        let skipped = SKIP_WINDOW_SLOTS.saturating_sub(blocks);
+        if skipped * 3 <= SKIP_WINDOW_SLOTS {
+            return None;
+        }
+        let text = format!("sees no block in {skipped} of the last {SKIP_WINDOW_SLOTS} slots");
+        Some(Hold::new(Cause::SkippedSlots, text))
     }
 
     fn add(&mut self, slot: Slot, height: u64) {
         if self.blocks.back().is_none_or(|(last, _)| slot > *last) {
             self.blocks.push_back((slot, height));
         }
+
+        // Keep the last block before the window, from whose height the blocks inside it are counted.
         while self
             .blocks
             .get(1)

@@ -19,6 +19,7 @@ impl Passed {
     /// `due` tells when the node should have woken up.
     pub(crate) fn between(last: Now, now: Now, due: impl FnOnce() -> Option<Now>) -> Self {
         let elapsed = now.since(last);
+        // A stall cannot be longer than the gap, so most inputs need not compute the deadline.
         let due = if elapsed < STALL_MIN { None } else { due() };
         let stalled = due
             .map(|due| now.since(due.max(last)))

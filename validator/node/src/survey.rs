@@ -26,42 +26,47 @@ pub fn survey(
     node: usize,
 ) -> Result<StoppedNode, BootError> {
     let ledger = Ledger::new(Arc::clone(&store));
-    let mut found = StoppedNode::default();
+    let mut stopped = StoppedNode::default();
     if let Some(tower) = tower {
         let is_void = ledger.restarts()?.void_tower == Some(fingerprint(tower));
-        found.votes = if is_void {
+        stopped.votes = if is_void {
             Some(Vec::new())
         } else {
             voted_slots(tower, &identities[node])
         };
     }
-    let Some(root) = ledger.root()? else { return Ok(found) };
-    found.root = Some(root.get());
+
+    let Some(root) = ledger.root()? else { return Ok(stopped) };
+    stopped.root = Some(root.get());
     for (slot, parent) in blocks_above(&ledger, root)? {
         let is_valid = ledger
             .slot_meta(slot)?
             .is_some_and(|meta| meta.executed() && !meta.dead);
-        if is_valid && (parent == root || found.parents.contains_key(&parent.get())) {
-            found.parents.insert(slot.get(), parent.get());
+        let has_valid_parent = parent == root || stopped.parents.contains_key(&parent.get());
+        if is_valid && has_valid_parent {
+            stopped.parents.insert(slot.get(), parent.get());
         }
     }
-    for slot in found.parents.keys().copied().chain([root.get()]) {
+
+    // The Merkle root of a block's last shred tells duplicate blocks apart.
+    for slot in stopped.parents.keys().copied().chain([root.get()]) {
         let last = ledger
             .highest_data_shred(Slot::new(slot))?
             .and_then(|bytes| Shred::raw(bytes).parse().ok());
         if let Some(id) = last.and_then(|shred| shred.merkle_root().ok()) {
-            found.ids.insert(slot, id.to_bytes());
+            stopped.ids.insert(slot, id.to_bytes());
         }
     }
+
     let bank = Bank::restore(Arc::new(RootedAccounts::new(store))).map_err(|e| BootError::Bank(e.to_string()))?;
     if let Some(stakes) = bank.epoch_stakes(bank.epoch()) {
-        found.stakes = identities
+        stopped.stakes = identities
             .iter()
             .map(|identity| stakes.of_node(identity))
             .enumerate()
             .collect_map();
     }
-    Ok(found)
+    Ok(stopped)
 }
 
 /// The blocks that a tower or an Alpenglow vote history voted for, ascending.

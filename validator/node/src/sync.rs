@@ -29,21 +29,23 @@ use sundog_types::{
 const KEEPS_UP_SLOTS: u64 = 128;
 
 /// How many refusals are logged: a peer can cause many, since a refused link costs it little. The metrics count them all.
-const REFUSAL_LINES: Rate = Rate::new(1, 1);
+const REFUSAL_LOG_RATE: Rate = Rate::new(1, 1);
 
-/// Refusals on their way into the log.
+/// Rate-limits the log lines about refusals.
 #[derive(Default)]
-struct RefusalLines {
+struct RefusalLog {
     bucket: Bucket,
     left_out: u64,
 }
 
-impl RefusalLines {
-    /// If this refusal is to be logged: how many were not since the last one that was.
-    fn line(&mut self, now: Now) -> Option<u64> {
-        let logged = self.bucket.take(now, REFUSAL_LINES);
-        self.left_out += u64::from(!logged);
-        logged.then(|| std::mem::take(&mut self.left_out))
+impl RefusalLog {
+    /// Returns `None` if this refusal must not be logged, or else how many were suppressed since the last line.
+    fn admit(&mut self, now: Now) -> Option<u64> {
+        if !self.bucket.take(now, REFUSAL_LOG_RATE) {
+            self.left_out += 1;
+            return None;
+        }
+        Some(std::mem::take(&mut self.left_out))
     }
 }
 
@@ -79,6 +81,7 @@ pub(crate) enum Effect {
 
 type Out = Outbox<Effect>;
 
+/// The bulk-sync machine, and how far replay has got with the blocks that it fetched.
 pub(crate) struct CatchUp {
     pub(crate) machine: sync::BulkSync,
     /// The slots of fetched blocks that are not replayed yet. If one turns out invalid, its server is to blame.
@@ -93,8 +96,8 @@ pub(crate) struct CatchUp {
     pub(crate) progress: Option<Progress>,
     /// The lowest slot that any peer has, while this node needs an older one.
     pub(crate) stranded: Option<Slot>,
-    refused: RefusalLines,
-    refused_by: RefusalLines,
+    refused: RefusalLog,
+    refused_by: RefusalLog,
 }
 
 impl CatchUp {
@@ -107,8 +110,8 @@ impl CatchUp {
             last_chain: ChainState::default(),
             progress: None,
             stranded: None,
-            refused: RefusalLines::default(),
-            refused_by: RefusalLines::default(),
+            refused: RefusalLog::default(),
+            refused_by: RefusalLog::default(),
         }
     }
 
@@ -159,7 +162,7 @@ impl CatchUp {
                 out.event(Event::Stranded { lowest, applied });
             }
             E::Refused { peer, address, why } => {
-                if let Some(left_out) = self.refused.line(view.now) {
+                if let Some(left_out) = self.refused.admit(view.now) {
                     tracing::warn!(%peer, %address, %why, left_out, "refused a bulk sync peer");
                 }
             }
@@ -169,7 +172,7 @@ impl CatchUp {
                 why,
                 detail,
             } => {
-                if let Some(left_out) = self.refused_by.line(view.now) {
+                if let Some(left_out) = self.refused_by.admit(view.now) {
                     tracing::warn!(%peer, %address, %why, ?detail, left_out, "a peer refused bulk sync with this node");
                 }
             }
@@ -204,12 +207,17 @@ impl CatchUp {
         let is_syncing = self.machine.is_syncing();
         self.applied = self.applied.max(root);
         self.stranded.take_if(|lowest| root >= *lowest);
+
         // The machine reports `CaughtUp` only if it closed the gap itself. Repair may close the rest: after the peers
         // hung up, or when their roots are far below their votes.
         let is_finished = !is_syncing && self.stranded.is_none() && !matches!(lag, Lag::Behind(_));
-        if is_finished && self.progress.take().is_some() && lag != Lag::GaveUp {
-            out.push(ports::Effect::Event(Event::CaughtUp { slot: forks.highest() }));
+        if is_finished {
+            let was_catching_up = self.progress.take().is_some();
+            if was_catching_up && lag != Lag::GaveUp {
+                out.push(ports::Effect::Event(Event::CaughtUp { slot: forks.highest() }));
+            }
         }
+
         let keeps_up = !is_syncing && voted > Slot::ZERO && voted <= tip.saturating_add(KEEPS_UP_SLOTS);
         let applied = if keeps_up { tip } else { self.applied };
         let state = ChainState {
@@ -221,7 +229,11 @@ impl CatchUp {
             applied_id: forks.block_id(applied),
             tip: voted,
         };
-        (std::mem::replace(&mut self.last_chain, state) != state).then_some(state)
+        if state == self.last_chain {
+            return None;
+        }
+        self.last_chain = state;
+        Some(state)
     }
 }
 
@@ -231,15 +243,15 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_flood_of_refusals_is_one_line_a_second_that_says_how_many_there_were() {
-        let mut lines = RefusalLines::default();
+    fn refusals_are_logged_once_a_second_with_the_number_suppressed() {
+        let mut log = RefusalLog::default();
         let start = Now {
             mono_us: 5_000_000,
             unix_ms: 0,
         };
-        let told: Vec<_> = (0..2_500)
-            .filter_map(|ms| lines.line(start.after(Duration::from_millis(ms))))
+        let suppressed: Vec<_> = (0..2_500)
+            .filter_map(|ms| log.admit(start.after(Duration::from_millis(ms))))
             .collect();
-        assert_eq!(told, [0, 999, 999]);
+        assert_eq!(suppressed, [0, 999, 999]);
     }
 }

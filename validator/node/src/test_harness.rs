@@ -43,7 +43,8 @@ impl TestHarness {
     /// The last of the validators with these stakes, in SOL, at genesis.
     pub(super) fn new(stakes: &[u64]) -> Self {
         let (mut boot, keys) = fixture::boot(GenesisRules::new(Rules::default()), stakes, |_| ());
-        let (store, now) = (Arc::new(MemoryStore::new()), START);
+        let store = Arc::new(MemoryStore::new());
+        let now = START;
         boot.store = Arc::<MemoryStore>::clone(&store);
         let recorder = Recorder::new(boot.recorder());
         let signer = boot.signer();
@@ -60,7 +61,7 @@ impl TestHarness {
             checks_invariants: true,
             work: BTreeMap::new(),
         };
-        harness.obey(effects);
+        harness.run_effects(effects);
         harness
     }
 
@@ -68,14 +69,14 @@ impl TestHarness {
     pub(super) fn give(&mut self, input: Input) {
         let mut out = Vec::new();
         self.handle(input, &mut out);
-        self.obey(out);
+        self.run_effects(out);
     }
 
     /// Handles what a test has caused by calling the node's own methods.
     pub(super) fn finish(&mut self) {
         let mut out = Vec::new();
         self.node.finish(&mut out);
-        self.obey(out);
+        self.run_effects(out);
     }
 
     /// Checks the invariants after every input, as the simulator does.
@@ -99,30 +100,32 @@ impl TestHarness {
         *self.work.entry(kind).or_default() += 1;
     }
 
-    fn obey(&mut self, mut effects: Effects<Effect>) {
+    fn run_effects(&mut self, mut effects: Effects<Effect>) {
         while !effects.is_empty() {
             for effect in std::mem::take(&mut effects) {
                 self.count(&effect);
-                let mut answers = Vec::new();
+                let mut responses = Vec::new();
                 match effect {
-                    Effect::Run(job) => answers.push(Input::Done(job.run(&self.verifier))),
+                    Effect::Run(job) => responses.push(Input::Done(job.run(&self.verifier))),
                     Effect::Write { batch, durable } => {
                         self.store.commit(&batch, durable.is_some()).expect("memory");
-                        answers.extend(durable.map(|id| Input::Durable { id }));
+                        responses.extend(durable.map(|id| Input::Durable { id }));
                     }
                     Effect::WriteTransactions(block) => self
                         .store
                         .commit(&super::transactions_batch(&block), false)
                         .expect("memory"),
-                    Effect::SaveTower { id, .. } => answers.push(Input::Durable { id }),
+                    Effect::SaveTower { id, .. } => responses.push(Input::Durable { id }),
                     Effect::Poh(input) => {
                         let mut ticks = Vec::new();
                         self.recorder.handle(self.now, input, &mut ticks);
-                        answers.extend(ticks.into_iter().map(Input::Poh));
+                        responses.extend(ticks.into_iter().map(Input::Poh));
                     }
                     other => self.out.push(other),
                 }
-                answers.into_iter().for_each(|answer| self.handle(answer, &mut effects));
+                for response in responses {
+                    self.handle(response, &mut effects);
+                }
             }
         }
     }
@@ -138,12 +141,12 @@ impl TestHarness {
             if self.recorder.poll_timeout().is_some_and(|due| self.now.reached(due)) {
                 let mut ticks = Vec::new();
                 self.recorder.handle_timeout(self.now, &mut ticks);
-                ticks
-                    .into_iter()
-                    .for_each(|tick| self.handle(Input::Poh(tick), &mut out));
+                for tick in ticks {
+                    self.handle(Input::Poh(tick), &mut out);
+                }
             }
             self.node.handle_timeout(self.now, &mut out);
-            self.obey(out);
+            self.run_effects(out);
         }
     }
 
@@ -221,10 +224,9 @@ impl TestHarness {
     /// All others vote for a version of a block.
     pub(super) fn vote(&mut self, slot: u64, hash: Hash, block_id: Hash) {
         for (_, vote) in &self.keys[..self.keys.len() - 1] {
-            let (vote_account, slot) = (vote.pubkey(), Slot::new(slot));
             let seen = sundog_tower::Input::VoteSeen {
-                vote_account,
-                slot,
+                vote_account: vote.pubkey(),
+                slot: Slot::new(slot),
                 hash,
                 block_id,
             };
@@ -239,9 +241,10 @@ impl TestHarness {
         self.node.slots().get(Slot::new(slot)).map(|frozen| frozen.bank.hash())
     }
 
-    /// The events since the last call: blocks thrown away, and what was reported about duplicates.
+    /// The events since the last call: the dumped slots, and what was reported about duplicates.
     pub(super) fn events(&mut self) -> (Vec<u64>, Vec<String>) {
-        let (mut lost, mut reported) = (Vec::new(), Vec::new());
+        let mut lost = Vec::new();
+        let mut reported = Vec::new();
         for effect in self.out.drain(..) {
             match effect {
                 Effect::Event(Event::Lost { slot, .. }) => lost.push(slot.get()),

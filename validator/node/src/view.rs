@@ -87,7 +87,7 @@ pub struct View {
     /// The highest slot for which a shred or a vote has been seen.
     pub highest_seen: Slot,
     pub clock_slot: Slot,
-    /// The registry, this node included.
+    /// The nodes in gossip, this one included.
     pub peers: Arc<Vec<Peer>>,
     /// How many other nodes were heard from lately. [`Self::peers`] keeps a silent validator for a whole epoch.
     pub online_peers: usize,
@@ -176,9 +176,13 @@ impl View {
     #[must_use]
     pub fn lets_overtake(&self, handed_in: u64, packet: &[u8]) -> bool {
         let waiting = self.backlog.waiting + handed_in.saturating_sub(self.backlog.submitted);
-        let Some(priority) = self.overtaking_priority.filter(|_| waiting < SUBMISSIONS_MAX as u64) else {
+        if waiting >= SUBMISSIONS_MAX as u64 {
+            return false;
+        }
+        let Some(priority) = self.overtaking_priority else {
             return false;
         };
+
         // A clear margin, so that a load of mixed sizes at one price stays within the limit.
         decode_whole_transaction(packet).is_ok_and(|decoded| price(&decoded.transaction).priority() / 2 > priority)
     }
@@ -280,15 +284,16 @@ impl View {
     /// the cluster's slot. `getHealth` reports this, and clients that wait for a node to be ready rely on it.
     #[must_use]
     pub fn health(&self) -> Health {
-        if let Some(who) = &self.waiting {
+        if let Some(online) = &self.waiting {
             return Health::Waiting {
-                slot: who.slot.get(),
-                percent: who.percent(),
+                slot: online.slot.get(),
+                percent: online.percent(),
             };
         }
         if let Some(leaderless) = self.leaderless {
             return Health::Leaderless(leaderless);
         }
+
         let confirmed = self.confirmed.slot();
         let has_started = self.cluster_slot.voted.is_some() && confirmed > Slot::ZERO;
         if !has_started {
@@ -372,9 +377,9 @@ sundog_types::metrics! {
 struct Samples {
     /// Newest first.
     complete: VecDeque<Sample>,
-    /// When the next one began.
+    /// When the sample in progress began.
     since: Option<Now>,
-    /// The next one. Its slot is the one at its beginning.
+    /// The sample in progress. Until it is complete, its slot is the one at which it began.
     next: Sample,
 }
 
@@ -385,6 +390,7 @@ impl Samples {
             .iter()
             .filter(|executed| is_simple_vote(&executed.transaction))
             .count() as u64;
+
         if let Some(since) = self.since {
             if now.since(since).as_secs() < u64::from(SAMPLE_SECONDS) {
                 return;
@@ -445,10 +451,12 @@ impl Publisher {
 
     /// Whether a view is to be published now. If so, it counts as published.
     pub(crate) fn begin_view(&mut self, now: Now, me: Pubkey, gossip: &Gossip) -> bool {
-        if !std::mem::take(&mut self.is_stale) && !now.reached(self.due()) {
+        if !self.is_stale && !now.reached(self.due()) {
             return false;
         }
+        self.is_stale = false;
         self.last = now;
+
         self.activity.gossip.clone_from(gossip.message_log());
         if self.gossip_since.is_none_or(|since| now.since(since) >= GOSSIP_EVERY) {
             self.gossip_since = Some(now);
@@ -475,11 +483,12 @@ impl Publisher {
         counters.blocks += 1;
         counters.transactions += block.transactions.len() as u64;
         self.samples.count(block.slot, now, &block.transactions);
-        if block
+
+        let is_busy = block
             .transactions
             .iter()
-            .any(|executed| !is_simple_vote(&executed.transaction))
-        {
+            .any(|executed| !is_simple_vote(&executed.transaction));
+        if is_busy {
             self.last_busy_slot = self.last_busy_slot.max(block.slot);
         }
         if let Some(ms) = replay_ms {
@@ -493,9 +502,11 @@ impl Publisher {
 
     /// Logs when the node becomes a hot spare, or ceases to be one.
     pub(crate) fn log_role(&mut self, account: Pubkey, is_hot_spare: bool) {
-        if std::mem::replace(&mut self.is_hot_spare, is_hot_spare) == is_hot_spare {
+        if self.is_hot_spare == is_hot_spare {
             return;
         }
+        self.is_hot_spare = is_hot_spare;
+
         if is_hot_spare {
             tracing::info!(%account, "not voting: the vote account names another identity, so this node is a hot spare; \
                 to vote and lead, give it that identity with --identity or set-identity");
@@ -506,11 +517,11 @@ impl Publisher {
 
     /// Logs each obstacle once, when it appears.
     pub(crate) fn log_new(&mut self, obstacles: &[Obstacle]) {
-        for obstacle in obstacles
-            .iter()
-            .filter(|obstacle| !self.logged.iter().any(|logged| obstacle.repeats(logged)))
-        {
-            obstacle.log();
+        for obstacle in obstacles {
+            let is_logged = self.logged.iter().any(|logged| obstacle.repeats(logged));
+            if !is_logged {
+                obstacle.log();
+            }
         }
         self.logged = obstacles.to_vec();
     }

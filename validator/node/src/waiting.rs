@@ -14,15 +14,15 @@ pub(crate) const SUPERMAJORITY_PERCENT: u128 = sundog_faults::hard_fork::SUPERMA
 const SEEN_WITHIN: Duration = Duration::from_secs(15);
 /// How often the log says who is online.
 const REPORT_EVERY: Duration = Duration::from_secs(10);
-/// The most addresses on another shred version that are remembered. Full: no more are noted.
+/// The most addresses on another shred version that are remembered. Further ones are ignored.
 const ELSEWHERE_MAX: usize = 64;
 /// The most missing nodes, and the most addresses, that a log line names.
-const NAMED_MAX: usize = 8;
+const LISTED_MAX: usize = 8;
 
 /// A node that waits at the slot of a restart. It neither votes nor makes blocks until enough of the stake is online.
 #[derive(Clone, Debug)]
 pub(super) struct Wait {
-    reported: Option<Now>,
+    last_report: Option<Now>,
     /// The online stake at the last check.
     pub(super) online_stake: OnlineStake,
 }
@@ -46,7 +46,7 @@ impl Wait {
     /// A wait at the slot of a restart.
     pub(super) fn at(slot: Slot) -> Self {
         Self {
-            reported: None,
+            last_report: None,
             online_stake: OnlineStake {
                 slot,
                 ..OnlineStake::default()
@@ -62,27 +62,31 @@ impl Wait {
         }
     }
 
-    /// Checks who is online: `stakes` by node as of the slot, `peers` with this node's shred version. Returns whether it
-    /// is time to say so.
-    pub(super) fn look(&mut self, now: Now, me: Pubkey, stakes: &BTreeMap<Pubkey, u64>, peers: &[Peer]) -> bool {
+    /// Counts the online stake again, and returns whether a report is due. `stakes` are by node as of the restart slot,
+    /// and `peers` have this node's shred version.
+    pub(super) fn refresh(&mut self, now: Now, me: Pubkey, stakes: &BTreeMap<Pubkey, u64>, peers: &[Peer]) -> bool {
         let seen = peers
             .iter()
             .filter(|peer| now.since(peer.last_seen) <= SEEN_WITHIN)
             .map(|peer| peer.identity);
-        let here = seen.chain([me]).collect_set();
+        let online = seen.chain([me]).collect_set();
         let staked = stakes
             .iter()
             .filter(|(_, stake)| **stake > 0)
             .map(|(node, stake)| (*node, *stake));
-        let (present, mut missing): (Vec<_>, Vec<_>) = staked.partition(|(node, _)| here.contains(node));
+        let (present, mut missing): (Vec<_>, Vec<_>) = staked.partition(|(node, _)| online.contains(node));
         missing.compact_sort_by_key(|(node, stake)| (std::cmp::Reverse(*stake), *node));
+
         let sum = |nodes: &[(Pubkey, u64)]| nodes.iter().map(|(_, stake)| u128::from(*stake)).sum::<u128>();
         self.online_stake.present = sum(&present);
         self.online_stake.total = sum(&present) + sum(&missing);
         self.online_stake.missing = missing;
-        let due = self.reported.is_none_or(|reported| now.since(reported) >= REPORT_EVERY);
+
+        let due = self
+            .last_report
+            .is_none_or(|last_report| now.since(last_report) >= REPORT_EVERY);
         if due {
-            self.reported = Some(now);
+            self.last_report = Some(now);
         }
         due
     }
@@ -104,26 +108,29 @@ impl OnlineStake {
 
 impl fmt::Display for OnlineStake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (percent, slot) = (self.percent(), self.slot);
+        let percent = self.percent();
+        let slot = self.slot;
         write!(
             f,
             "{percent}% of the stake is in gossip at slot {slot}, {SUPERMAJORITY_PERCENT}% is needed"
         )?;
-        for (index, (node, stake)) in self.missing.iter().take(NAMED_MAX).enumerate() {
-            let lead = if index == 0 { "; missing: " } else { ", " };
+
+        for (index, (node, stake)) in self.missing.iter().take(LISTED_MAX).enumerate() {
+            let separator = if index == 0 { "; missing: " } else { ", " };
             let tenths = u128::from(*stake) * 1_000 / self.total.max(1);
-            write!(f, "{lead}{node} ({}.{}%)", tenths / 10, tenths % 10)?;
+            write!(f, "{separator}{node} ({}.{}%)", tenths / 10, tenths % 10)?;
         }
-        if self.missing.len() > NAMED_MAX {
-            write!(f, " and {} more", self.missing.len() - NAMED_MAX)?;
+        if self.missing.len() > LISTED_MAX {
+            write!(f, " and {} more", self.missing.len() - LISTED_MAX)?;
         }
-        for (index, (address, version)) in self.elsewhere.iter().take(NAMED_MAX).enumerate() {
-            let lead = if index == 0 {
+
+        for (index, (address, version)) in self.elsewhere.iter().take(LISTED_MAX).enumerate() {
+            let separator = if index == 0 {
                 "; on a different shred version: "
             } else {
                 ", "
             };
-            write!(f, "{lead}{address} ({version})")?;
+            write!(f, "{separator}{address} ({version})")?;
         }
         Ok(())
     }
@@ -156,52 +163,52 @@ mod tests {
         }
     }
 
-    fn five() -> BTreeMap<Pubkey, u64> {
+    fn five_equal_stakes() -> BTreeMap<Pubkey, u64> {
         (1..=5).map(|number| (node(number), 100)).collect()
     }
 
-    /// Whether node 1 of five with equal stakes finds enough of them when it sees these others, and whether it is time to
-    /// say so.
-    fn look(wait: &mut Wait, now: Now, others: &[u8]) -> (bool, bool) {
+    /// Lets node 1 of five see these others. Returns whether enough stake is online, and whether a report is due.
+    fn refresh(wait: &mut Wait, now: Now, others: &[u8]) -> (bool, bool) {
         let peers: Vec<Peer> = others.iter().map(|number| peer(*number, START)).collect();
-        let due = wait.look(now, node(1), &five(), &peers);
+        let due = wait.refresh(now, node(1), &five_equal_stakes(), &peers);
         (wait.online_stake.suffices(), due)
     }
 
     #[test]
     fn the_wait_ends_with_four_fifths_of_the_stake_online_but_not_three() {
         let mut wait = Wait::at(Slot::new(40));
-        assert_eq!(look(&mut wait, START, &[2, 3]), (false, true));
+        assert_eq!(refresh(&mut wait, START, &[2, 3]), (false, true));
         assert_eq!(wait.online_stake.percent(), 60);
-        assert!(look(&mut wait, START, &[2, 3, 4]).0);
+        assert!(refresh(&mut wait, START, &[2, 3, 4]).0);
     }
 
     #[test]
     fn the_wait_reports_the_missing_nodes_every_ten_seconds() {
         let mut wait = Wait::at(Slot::new(40));
         wait.note_elsewhere(([127, 0, 0, 1], 8_010).into(), 99);
-        assert_eq!(look(&mut wait, START, &[2]), (false, true));
+        assert_eq!(refresh(&mut wait, START, &[2]), (false, true));
         assert_eq!(
-            look(&mut wait, START.after(Duration::from_secs(9)), &[2]),
+            refresh(&mut wait, START.after(Duration::from_secs(9)), &[2]),
             (false, false)
         );
         assert_eq!(
-            look(&mut wait, START.after(Duration::from_secs(10)), &[2]),
+            refresh(&mut wait, START.after(Duration::from_secs(10)), &[2]),
             (false, true)
         );
-        let said = wait.online_stake.to_string();
-        let (three, five) = (node(3), node(5));
+        let report = wait.online_stake.to_string();
+        let three = node(3);
+        let five = node(5);
         assert!(
-            said.starts_with("40% of the stake is in gossip at slot 40, 80% is needed"),
-            "{said}"
+            report.starts_with("40% of the stake is in gossip at slot 40, 80% is needed"),
+            "{report}"
         );
         assert!(
-            said.contains(&format!("missing: {three} (20.0%)")) && said.contains(&five.to_string()),
-            "{said}"
+            report.contains(&format!("missing: {three} (20.0%)")) && report.contains(&five.to_string()),
+            "{report}"
         );
         assert!(
-            said.ends_with("on a different shred version: 127.0.0.1:8010 (99)"),
-            "{said}"
+            report.ends_with("on a different shred version: 127.0.0.1:8010 (99)"),
+            "{report}"
         );
     }
 
@@ -209,7 +216,7 @@ mod tests {
     fn a_silent_peer_counts_as_offline() {
         let mut wait = Wait::at(Slot::new(40));
         assert_eq!(
-            look(&mut wait, START.after(Duration::from_secs(16)), &[2, 3, 4, 5]),
+            refresh(&mut wait, START.after(Duration::from_secs(16)), &[2, 3, 4, 5]),
             (false, true)
         );
         assert_eq!(wait.online_stake.percent(), 20, "only itself");
@@ -218,7 +225,7 @@ mod tests {
     #[test]
     fn a_cluster_without_stake_has_no_supermajority() {
         let mut wait = Wait::at(Slot::new(40));
-        assert!(wait.look(START, node(1), &BTreeMap::new(), &[]) && !wait.online_stake.suffices());
+        assert!(wait.refresh(START, node(1), &BTreeMap::new(), &[]) && !wait.online_stake.suffices());
     }
 
     #[test]
@@ -228,7 +235,7 @@ mod tests {
             wait.note_elsewhere(([127, 0, 0, 1], port).into(), 99);
         }
         wait.note_elsewhere(([127, 0, 0, 1], 3).into(), 98);
-        look(&mut wait, START, &[]);
+        refresh(&mut wait, START, &[]);
         assert_eq!(wait.online_stake.elsewhere.len(), ELSEWHERE_MAX);
         assert_eq!(wait.online_stake.elsewhere[&([127, 0, 0, 1], 3).into()], 98);
     }

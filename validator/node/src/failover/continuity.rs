@@ -24,7 +24,7 @@ impl Continuity {
     /// Remembers a node that is being replaced.
     pub fn retire(&mut self, node: &Node) {
         let mut view = node.view();
-        self.hold(&mut view);
+        self.keep_newer_banks(&mut view);
         self.frozen.extend(node.slots().iter().map(|(slot, _)| slot));
         self.frozen.retain(|slot| *slot > view.finalized.slot());
         self.confirmed = Some(view.confirmed.slot());
@@ -36,7 +36,7 @@ impl Continuity {
     /// Amends an effect of the successor. Returns false if it repeats an event.
     pub fn admit(&mut self, effect: &mut Effect) -> bool {
         match effect {
-            Effect::Publish(view) if self.shown.is_some() => self.hold(Arc::make_mut(view)),
+            Effect::Publish(view) if self.shown.is_some() => self.keep_newer_banks(Arc::make_mut(view)),
             Effect::Event(event) => return self.is_new(event),
             _ => {}
         }
@@ -60,11 +60,11 @@ impl Continuity {
     }
 
     /// Keeps the old bank at each level that the successor has not reached.
-    fn hold(&mut self, view: &mut View) {
+    fn keep_newer_banks(&mut self, view: &mut View) {
         let Some(old) = self.shown.take() else { return };
         let lacks_finalized = view.finalized.slot() < old.finalized.slot();
         let lacks_confirmed = view.confirmed.slot() < old.confirmed.slot();
-        // A newer confirmation may be on another fork, which ends the old tip's claim.
+        // A newer confirmation may be on another fork, so the old tip is shown only until there is one.
         let lacks_processed =
             view.processed.slot() < old.processed.slot() && view.confirmed.slot() <= old.confirmed.slot();
 
@@ -95,6 +95,8 @@ impl Continuity {
         if lacks_confirmed {
             view.cluster_slot.unreplayed_slots = old.cluster_slot.unreplayed_slots;
         }
-        self.shown = (is_catching_up || lacks_votes).then_some(old);
+        if is_catching_up || lacks_votes {
+            self.shown = Some(old);
+        }
     }
 }

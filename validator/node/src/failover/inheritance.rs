@@ -1,8 +1,8 @@
 //! Hands a tower on to the next identity of its vote account.
 //!
-//! Lockouts bind the vote account, but Agave's tower file is named after an identity, and signed by it. A validator that
-//! restarts with a new identity therefore takes over the file of the old one. Agave rebuilds the tower from the vote
-//! account instead, and forgets the votes that have not landed.
+//! Lockouts apply to the vote account, but Agave's tower file is named after an identity, and signed by it. A validator
+//! that restarts with a new identity therefore takes over the file of the old one. Agave rebuilds the tower from the
+//! vote account instead, and forgets the votes that have not landed.
 
 use crate::{
     consensus::{alpenglow::start::History, tower::start},
@@ -47,10 +47,11 @@ impl Heir<'_> {
         }
 
         let mut newest = None;
-        for other in others
-            .iter()
-            .filter(|other| !self.votes_for_another_account(&other.identity, bank))
-        {
+        for other in others {
+            if self.votes_for_another_account(&other.identity, bank) {
+                continue;
+            }
+
             // The node recognizes a void file by its bytes, and does not read it.
             let bytes = if is_void(&other.bytes) {
                 Some(other.bytes.clone())
@@ -92,20 +93,14 @@ impl Heir<'_> {
         !accounts.is_empty() && !accounts.contains(&self.vote_account)
     }
 
-    /// `None` if the file is damaged.
+    /// Rewrites another identity's file for ours. `None` if the file is damaged.
     fn rewrite(&self, file: &SavedVotes, consensus: ConsensusKind) -> Option<Vec<u8>> {
         if consensus.has_lockouts() {
-            start::sign_again(
-                &file.bytes,
-                &file.identity,
-                &Identity::new(self.identity.insecure_clone()),
-            )
+            let signer = Identity::new(self.identity.insecure_clone());
+            start::sign_again(&file.bytes, &file.identity, &signer)
         } else {
-            Some(
-                History::decode(&file.bytes, &file.identity)
-                    .ok()?
-                    .encode_for(&self.identity.pubkey()),
-            )
+            let history = History::decode(&file.bytes, &file.identity).ok()?;
+            Some(history.encode_for(&self.identity.pubkey()))
         }
     }
 }

@@ -99,8 +99,8 @@ impl Incumbent<'_> {
             return Err(Refusal::Restarting);
         }
         let stakes = node.slots().root_bank().current_epoch_stakes();
-        if new.identity != node.identity() && stakes.of_node(&new.identity) > 0 && stakes.of_node(&node.identity()) > 0
-        {
+        let is_staked = |identity: &Pubkey| stakes.of_node(identity) > 0;
+        if new.identity != node.identity() && is_staked(&new.identity) && is_staked(&node.identity()) {
             return Err(Refusal::BothStaked);
         }
 
@@ -110,7 +110,7 @@ impl Incumbent<'_> {
             .and_then(|account| self.last_vote(&account))
             .filter(|slot| Some(*slot) > saved);
         let has_lockouts = self.newest_bank().consensus().has_lockouts();
-        let is_required = new.require_tower || new.require_vote_history && !has_lockouts;
+        let is_required = new.require_tower || (new.require_vote_history && !has_lockouts);
         match (saved, lost_vote) {
             (None, _) if new.require_tower => return Err(Refusal::NoTower(new.identity)),
             (None, Some(_)) if is_required => return Err(Refusal::NoVoteHistory(new.identity)),
@@ -119,21 +119,27 @@ impl Incumbent<'_> {
         }
 
         let other_stake = stakes.total().saturating_sub(stakes.of_node(&new.identity));
+        let quorum = self.newest_bank().consensus().quorum();
+
+        // If the tower file lacks a vote, the record of led slots may be out of date as well.
+        let recorded_led = if lost_vote.is_none() { new.last_led } else { None };
+        let led_through = if vote_account.is_some() {
+            Some(self.led_through(recorded_led, saved))
+        } else {
+            None
+        };
+
         let previous = node.cluster.peers.iter().find(|peer| peer.identity == new.identity);
         Ok(Takeover {
             vote_account,
             lost_vote,
-            is_stake_needed: !self
-                .newest_bank()
-                .consensus()
-                .quorum()
-                .is_met(other_stake, stakes.total()),
+            is_stake_needed: !quorum.is_met(other_stake, stakes.total()),
             // Tower BFT waits out the lockouts of lost votes only with this permission. Alpenglow waits only without it.
             tower_policy: TowerPolicy {
                 require: false,
                 vote_without: has_lockouts && lost_vote.is_some(),
             },
-            led_through: vote_account.map(|_| self.led_through(new.last_led.filter(|_| lost_vote.is_none()), saved)),
+            led_through,
             peers: self.peers(),
             outset_us: GossipSettings::outset_after(previous.map_or(0, |peer| peer.outset_us), node.now.unix_ms),
         })
@@ -171,7 +177,10 @@ impl Incumbent<'_> {
     #[must_use]
     pub fn last_led(self) -> Option<Slot> {
         let is_staked = self.newest_bank().current_epoch_stakes().of_node(&self.0.identity()) > 0;
-        (is_staked || self.votes()).then(|| self.0.producer.last_led().unwrap_or_default())
+        if !is_staked && !self.votes() {
+            return None;
+        }
+        Some(self.0.producer.last_led().unwrap_or_default())
     }
 
     /// The write that lets the successor start from this node's root.
@@ -184,22 +193,24 @@ impl Incumbent<'_> {
         self.0.slots().newest_bank()
     }
 
+    /// The account that the new identity would vote with. Refuses if this node is not configured to vote for its stake.
     fn vote_account(self, new: Candidate<'_>) -> Result<Option<Pubkey>, Refusal> {
         let bank = self.newest_bank();
         let mut accounts = bank.vote_accounts();
         accounts.retain(|account| account.node == new.identity);
-        if let Some(voter) = new
-            .voter
-            .filter(|voter| accounts.iter().any(|account| account.pubkey == voter.account))
+
+        if let Some(voter) = new.voter
+            && accounts.iter().any(|account| account.pubkey == voter.account)
         {
             voter.key(bank).map_err(Refusal::AuthorizedVoter)?;
         } else if let Some(staked) = accounts.iter().find(|account| account.stake > 0) {
             return Err(Refusal::VoteAccount(staked.pubkey));
         }
-        Ok(new
-            .voter
-            .filter(|voter| !is_hot_spare(&new.identity, voter, bank))
-            .map(|voter| voter.account))
+
+        match new.voter {
+            Some(voter) if !is_hot_spare(&new.identity, voter, bank) => Ok(Some(voter.account)),
+            _ => Ok(None),
+        }
     }
 
     /// The last slot that the tower file accounts for.
@@ -212,9 +223,11 @@ impl Incumbent<'_> {
             .ledger()
             .restarts()
             .is_ok_and(|restarts| restarts.void_tower == Some(fingerprint(tower)));
-        last.or(is_void.then_some(Slot::ZERO))
-            .map(Some)
-            .ok_or(Refusal::Damaged(new.identity))
+        match last {
+            Some(slot) => Ok(Some(slot)),
+            None if is_void => Ok(Some(Slot::ZERO)),
+            None => Err(Refusal::Damaged(new.identity)),
+        }
     }
 
     /// An account's latest vote, in a block or on the network.
@@ -235,22 +248,25 @@ impl Incumbent<'_> {
         if let Some(recorded) = recorded {
             return recorded.max(ours);
         }
+
         // The clock runs on during a halt, and must not use up the known leader schedule.
         let clock = node
             .clock_slot(node.now)
             .min(node.schedules.leaders.known_end().saturating_sub(2 * ROTATION_SLOTS));
         let reached = clock.max(node.slots().highest()).max(last_saved.unwrap_or_default());
-        Slot::new(reached.next().get().next_multiple_of(LEADER_WINDOW_SLOTS) + LEADER_WINDOW_SLOTS - 1).max(ours)
+        let next_window_start = reached.next().get().next_multiple_of(LEADER_WINDOW_SLOTS);
+        let next_window_end = Slot::new(next_window_start + LEADER_WINDOW_SLOTS - 1);
+        next_window_end.max(ours)
     }
 
     fn peers(self) -> Vec<KnownPeer> {
-        let mut peers = Vec::from_iter(self.0.cluster.peers.iter());
+        let mut peers: Vec<_> = self.0.cluster.peers.iter().collect();
         // Our former identities linger in gossip, at our address.
-        let us = peers
+        let our_address = peers
             .iter()
             .find(|peer| peer.identity == self.0.identity())
             .and_then(|peer| peer.addresses.gossip);
-        peers.retain(|peer| peer.addresses.gossip != us);
+        peers.retain(|peer| peer.addresses.gossip != our_address);
         peers.compact_sort_by_key(|peer| std::cmp::Reverse(peer.last_seen));
         peers.truncate(KNOWN_MAX);
         peers

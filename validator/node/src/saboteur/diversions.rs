@@ -23,7 +23,7 @@ enum Fate {
 
 /// One diverted transaction.
 #[derive(Default)]
-struct Route {
+struct Diverted {
     /// What happens to new copies. `None` once they get through again.
     fate: Option<Fate>,
     /// Sends that were announced and have not reached the node yet.
@@ -34,7 +34,7 @@ struct Route {
 }
 
 pub(crate) struct Diversions {
-    routes: Recent<Signature, Route>,
+    diverted: Recent<Signature, Diverted>,
     /// Delayed copies whose time has come. They leave in the same round.
     due: Vec<Effect>,
     /// The same for bundles, which enter the node in that round.
@@ -44,7 +44,7 @@ pub(crate) struct Diversions {
 impl Default for Diversions {
     fn default() -> Self {
         Self {
-            routes: Recent::new(DIVERTED_MAX),
+            diverted: Recent::new(DIVERTED_MAX),
             due: Vec::new(),
             due_bundles: Vec::new(),
         }
@@ -52,52 +52,52 @@ impl Default for Diversions {
 }
 
 impl Diversions {
-    /// Carries out an order.
+    /// Applies one step of a diversion.
     pub(crate) fn obey(&mut self, Diversion { signature, step }: Diversion, gulfstream: &mut Gulfstream) {
-        let mut route = self.routes.remove(&signature).unwrap_or_default();
+        let mut entry = self.diverted.remove(&signature).unwrap_or_default();
         match step {
             DiversionStep::Lose | DiversionStep::Delay => {
-                route.fate = Some(if step == DiversionStep::Lose {
+                entry.fate = Some(if step == DiversionStep::Lose {
                     Fate::Lost
                 } else {
                     Fate::Delayed
                 });
-                route.announced = route.announced.saturating_add(1);
+                entry.announced = entry.announced.saturating_add(1);
             }
             DiversionStep::Deliver => {
-                for (to, address, packet) in route.delayed.drain(..) {
+                for (to, address, packet) in entry.delayed.drain(..) {
                     self.due.push(Effect::SendTransactions {
                         to,
                         address,
                         transactions: vec![packet],
                     });
                 }
-                self.due_bundles.extend(route.bundle.take());
+                self.due_bundles.extend(entry.bundle.take());
                 // The loss of a later send goes on.
-                route.fate.take_if(|fate| *fate == Fate::Delayed);
+                entry.fate.take_if(|fate| *fate == Fate::Delayed);
             }
             DiversionStep::Cancel => {
-                route.fate = None;
-                route.announced = route.announced.saturating_sub(1);
+                entry.fate = None;
+                entry.announced = entry.announced.saturating_sub(1);
             }
         }
-        self.store(signature, route, gulfstream);
+        self.store(signature, entry, gulfstream);
     }
 
     /// Notes that RPC accepted a transaction. A send that no order announced gets through.
     fn note_send(&mut self, packet: &[u8], gulfstream: &mut Gulfstream) {
-        if self.routes.is_empty() {
+        if self.diverted.is_empty() {
             return;
         }
         let Some(signature) = signature_of(packet) else { return };
-        let Some(mut route) = self.routes.remove(&signature) else {
+        let Some(mut entry) = self.diverted.remove(&signature) else {
             return;
         };
-        match route.announced.checked_sub(1) {
-            Some(left) => route.announced = left,
-            None => route.fate = None,
+        match entry.announced.checked_sub(1) {
+            Some(left) => entry.announced = left,
+            None => entry.fate = None,
         }
-        self.store(signature, route, gulfstream);
+        self.store(signature, entry, gulfstream);
     }
 
     /// Fails or holds back a bundle from RPC if an order announced its first transaction. Returns any other input.
@@ -109,52 +109,56 @@ impl Diversions {
             self.note_send(packet, gulfstream);
             return Some(input);
         };
-        let is_announced =
-            |signature: &Signature| self.routes.get(signature).is_some_and(|(_, route)| route.announced > 0);
+        let is_announced = |signature: &Signature| {
+            self.diverted
+                .get(signature)
+                .is_some_and(|(_, entry)| entry.announced > 0)
+        };
         let Some(signature) = bundle.first_signature().filter(is_announced) else {
             return Some(input);
         };
 
-        let mut route = self.routes.remove(&signature).expect("it is announced");
-        route.announced -= 1;
-        let admitted = match route.fate.take() {
+        let mut entry = self.diverted.remove(&signature).expect("it is announced");
+        entry.announced -= 1;
+        let admitted = match entry.fate.take() {
             Some(Fate::Lost) => {
                 gulfstream.bundles.forfeit(&bundle);
                 None
             }
-            Some(Fate::Delayed) => route.bundle.replace(input),
+            Some(Fate::Delayed) => entry.bundle.replace(input),
             None => Some(input),
         };
-        self.store(signature, route, gulfstream);
+        self.store(signature, entry, gulfstream);
         admitted
     }
 
-    fn store(&mut self, signature: Signature, route: Route, gulfstream: &mut Gulfstream) {
-        gulfstream.set_forward_only(signature, route.fate.is_some());
-        if route.fate.is_none() && route.delayed.is_empty() && route.bundle.is_none() {
+    /// Puts an entry back, unless its diversion has ended and nothing of it is delayed.
+    fn store(&mut self, signature: Signature, entry: Diverted, gulfstream: &mut Gulfstream) {
+        gulfstream.set_forward_only(signature, entry.fate.is_some());
+        if entry.fate.is_none() && entry.delayed.is_empty() && entry.bundle.is_none() {
             return;
         }
         // Only the order of the notes matters here, not their time.
-        if let Some((evicted, route)) = self.routes.note(Now::default(), signature, route) {
-            self.due_bundles.extend(route.bundle);
+        if let Some((evicted, entry)) = self.diverted.note(Now::default(), signature, entry) {
+            self.due_bundles.extend(entry.bundle);
             gulfstream.set_forward_only(evicted, false);
         }
     }
 
     /// Takes the diverted transactions out of a batch for a leader.
     pub(super) fn intercept(&mut self, to: Pubkey, address: SocketAddr, packets: &mut Vec<Bytes>) {
-        if self.routes.is_empty() {
+        if self.diverted.is_empty() {
             return;
         }
         packets.retain(|packet| {
-            let Some((_, route)) = signature_of(packet).and_then(|signature| self.routes.get_mut(&signature)) else {
+            let Some((_, entry)) = signature_of(packet).and_then(|signature| self.diverted.get_mut(&signature)) else {
                 return true;
             };
-            let is_first_for_leader = route.delayed.iter().all(|(leader, ..)| *leader != to);
-            if route.fate == Some(Fate::Delayed) && is_first_for_leader && route.delayed.len() < COPIES_MAX {
-                route.delayed.push((to, address, packet.clone()));
+            let is_first_for_leader = entry.delayed.iter().all(|(leader, ..)| *leader != to);
+            if entry.fate == Some(Fate::Delayed) && is_first_for_leader && entry.delayed.len() < COPIES_MAX {
+                entry.delayed.push((to, address, packet.clone()));
             }
-            route.fate.is_none()
+            entry.fate.is_none()
         });
     }
 
@@ -226,7 +230,7 @@ mod tests {
             );
         }
         sender.send(1);
-        assert!(sender.forwards(1, 2) && sender.diversions.routes.is_empty());
+        assert!(sender.forwards(1, 2) && sender.diversions.diverted.is_empty());
     }
 
     #[test]
@@ -268,7 +272,10 @@ mod tests {
             assert!(sender.forwards(1, 2) && sender.diversions.due_bundles.is_empty());
             sender.order(1, Deliver);
             assert_eq!(
-                (sender.diversions.due_bundles.len(), sender.diversions.routes.is_empty()),
+                (
+                    sender.diversions.due_bundles.len(),
+                    sender.diversions.diverted.is_empty()
+                ),
                 (late, true)
             );
         }
@@ -280,13 +287,15 @@ mod tests {
         sender.order(1, Lose);
         sender.order(1, Cancel);
         sender.send(1);
-        assert!(sender.forwards(1, 2) && sender.diversions.routes.is_empty());
+        assert!(sender.forwards(1, 2) && sender.diversions.diverted.is_empty());
     }
 
     #[test]
     fn diversions_and_their_copies_are_bounded() {
         let mut sender = Sender::new();
-        (0..=DIVERTED_MAX).for_each(|number| sender.order(number, Delay));
+        for number in 0..=DIVERTED_MAX {
+            sender.order(number, Delay);
+        }
         assert!(sender.forwards(0, 2));
         assert!((0..=COPIES_MAX as u8).all(|leader| !sender.forwards(1, leader)));
         sender.order(1, Deliver);

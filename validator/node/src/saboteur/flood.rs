@@ -24,15 +24,15 @@ use sundog_types::{
     vote::{self, VoteOnWire},
 };
 
-/// A flood leaves in so many parts a second. A node that cannot keep up leaves parts out.
-const BURSTS: u32 = 50;
+/// A flood is sent in bursts. A node that cannot keep up sends fewer of them.
+const BURSTS_PER_SECOND: u32 = 50;
 /// Lamports that a flooding node keeps to pay for its votes.
-const RESERVE: u64 = 100_000_000_000;
+const RESERVE_LAMPORTS: u64 = 100_000_000_000;
 /// The compute units that a transfer of a flood asks for and pays for.
-const UNITS: u32 = 10_000;
-/// Where forged votes stand in gossip, away from the node's real ones.
+const TRANSFER_COMPUTE_UNITS: u32 = 10_000;
+/// The CRDS index of forged votes, away from the node's real ones.
 const VOTE_INDEX: u8 = 31;
-/// Where a shred has the third byte of its slot (protocol/shreds.md#headers).
+/// The offset of the third byte of a shred's slot (protocol/shreds.md#headers).
 const SLOT_BYTE: usize = 67;
 
 #[derive(Default)]
@@ -40,7 +40,7 @@ pub(super) struct Flooder {
     /// When the next burst leaves, while there are floods.
     pub(super) due: Option<Now>,
     floods: Vec<Stream>,
-    /// The shred that came last.
+    /// The last shred received, from which shreds and duplicate proofs are forged.
     shred: Bytes,
 }
 
@@ -63,10 +63,10 @@ impl Flooder {
             _ => None,
         };
         self.floods = node_faults.faults.iter().filter_map(stream).collect();
-        self.due = self.floods.first().map(|_| now);
+        self.due = if self.floods.is_empty() { None } else { Some(now) };
     }
 
-    pub(super) fn see(&mut self, shred: &Bytes) {
+    pub(super) fn remember_shred(&mut self, shred: &Bytes) {
         if self.due.is_some() {
             self.shred = shred.clone();
         }
@@ -75,10 +75,13 @@ impl Flooder {
     pub(super) fn burst(&mut self, node: &NodeView<'_>, moment: Moment, peers: &[&Peer], out: &mut Effects<Effect>) {
         let Moment { now, tip, clock_slot } = moment;
         self.due = self.due.map(|due| {
-            due.after(Duration::from_secs(1) / BURSTS)
+            due.after(Duration::from_secs(1) / BURSTS_PER_SECOND)
                 .max(now.after(Duration::from_millis(1)))
         });
-        let Some(tip) = node.forks.get(tip).filter(|_| !peers.is_empty()) else {
+        if peers.is_empty() {
+            return;
+        }
+        let Some(tip) = node.forks.get(tip) else {
             return;
         };
         let forger = Forger {
@@ -88,16 +91,24 @@ impl Flooder {
             bank: &tip.bank,
             shred: &self.shred,
         };
+
+        let peer_count = peers.len() as u64;
         for flood in &mut self.floods {
-            let [from, to] = [flood.bursts, flood.bursts + 1].map(|bursts| bursts * flood.rate / u64::from(BURSTS));
+            // Packets are numbered from the start of the flood, so that rounding does not change the rate.
+            let start = flood.bursts * flood.rate / u64::from(BURSTS_PER_SECOND);
             flood.bursts += 1;
-            let count = peers.len() as u64;
+            let end = flood.bursts * flood.rate / u64::from(BURSTS_PER_SECOND);
+
             match flood.with {
                 Flood::Transactions | Flood::Heavy | Flood::Programs | Flood::Duplicates => {
-                    out.extend(forger.transactions(peers, flood, from..to))
+                    out.extend(forger.transactions(peers, flood, start..end))
                 }
-                with => out
-                    .extend((from..to).filter_map(|at| forger.packet(with, peers[(at % count) as usize], at / count))),
+                with => {
+                    for number in start..end {
+                        let peer = peers[(number % peer_count) as usize];
+                        out.extend(forger.packet(with, peer, number / peer_count));
+                    }
+                }
             }
         }
     }
@@ -121,17 +132,21 @@ impl Forger<'_> {
         let leader = leaders
             .find_map(|leader| peers.iter().find(|peer| peer.identity == leader))
             .or(peers.first())?;
-        let address = leader.addresses.tpu_quic.filter(|_| self.bank.balance(&me) > RESERVE)?;
+        let address = leader.addresses.tpu_quic?;
+        if self.bank.balance(&me) <= RESERVE_LAMPORTS {
+            return None;
+        }
+
         let transfer = |lamports| {
-            let mut instructions = payments::budget(UNITS, flood.price.into()).to_vec();
+            let mut instructions = payments::budget(TRANSFER_COMPUTE_UNITS, flood.price.into()).to_vec();
             if flood.with == Flood::Programs {
-                instructions = payments::budget(5 * UNITS, flood.price.into()).to_vec();
+                instructions = payments::budget(5 * TRANSFER_COMPUTE_UNITS, flood.price.into()).to_vec();
                 instructions.extend(super::malformed::deployment(&me, lamports));
             }
             instructions.push(solana_system_interface::instruction::transfer(&me, &me, lamports));
             if flood.with == Flood::Heavy {
-                // It claims 255 signatures, for which it pays and takes room, and then fails at once. So blocks fill up
-                // and the machine does not.
+                // This instruction claims 255 signatures, which count toward the fee and the block's cost limit, and
+                // then fails at once. So blocks fill up without loading the CPU.
                 let accounts = vec![AccountMeta::new(HOT_ACCOUNT.into(), false)];
                 instructions.push(Instruction {
                     program_id: solana_sdk_ids::ed25519_program::ID,
@@ -139,18 +154,18 @@ impl Forger<'_> {
                     data: vec![u8::MAX],
                 });
             }
-            bincode::serialize(&payments::signed(
-                &self.node.config.key,
-                &instructions,
-                self.bank.last_blockhash(),
-            ))
-            .ok()
+            let transaction = payments::signed(&self.node.config.key, &instructions, self.bank.last_blockhash());
+            bincode::serialize(&transaction).ok()
         };
+
         let transactions: Vec<Bytes> = match flood.with {
             Flood::Duplicates => vec![transfer(0)?.into(); numbers.count()],
             _ => numbers.filter_map(transfer).map(Bytes::from).collect(),
         };
-        (!transactions.is_empty()).then_some(Effect::SendTransactions {
+        if transactions.is_empty() {
+            return None;
+        }
+        Some(Effect::SendTransactions {
             to: leader.identity,
             address,
             transactions,
@@ -158,39 +173,29 @@ impl Forger<'_> {
     }
 
     fn packet(&self, with: Flood, peer: &Peer, number: u64) -> Option<Effect> {
-        let (config, slot, wallclock) = (&self.node.config, self.bank.slot(), self.now.unix_ms);
+        let config = self.node.config;
+        let slot = self.bank.slot();
+        let wallclock = self.now.unix_ms;
         match with {
             Flood::Transactions | Flood::Heavy | Flood::Programs | Flood::Duplicates => None,
             Flood::Votes => self.vote(peer, number),
             Flood::Gossip => {
                 let mut secret = config.identity.to_bytes();
                 secret[..8].copy_from_slice(&number.to_le_bytes());
-                let nobody = Identity::new(Keypair::new_from_array(secret));
+                let fake_node = Identity::new(Keypair::new_from_array(secret));
                 // With the flooder's own address, so that the pings that it causes stay in the cluster.
-                let gossip = self
-                    .node
-                    .peers
-                    .iter()
-                    .find(|peer| peer.identity == config.identity)?
-                    .addresses
-                    .gossip;
-                let contact = ContactInfo::new(
-                    nobody.identity(),
-                    1,
-                    config.shred_version,
-                    &Addresses {
-                        gossip,
-                        ..Addresses::default()
-                    },
-                    None,
-                );
-                self.push(peer, CrdsData::ContactInfo(Box::new(contact)), &nobody)
+                let flooder = self.node.peers.iter().find(|peer| peer.identity == config.identity)?;
+                let addresses = Addresses {
+                    gossip: flooder.addresses.gossip,
+                    ..Addresses::default()
+                };
+                let contact = ContactInfo::new(fake_node.identity(), 1, config.shred_version, &addresses, None);
+                self.push(peer, CrdsData::ContactInfo(Box::new(contact)), &fake_node)
             }
             Flood::Proofs => {
                 // A part of a shred, which proves nothing, under numbers that may not fit each other.
-                let proof =
-                    sundog_turbine::window::duplicate_proof::encode(&self.shred[..self.shred.len().min(400)], &[])
-                        .to_vec();
+                let fragment = &self.shred[..self.shred.len().min(400)];
+                let proof = sundog_turbine::window::duplicate_proof::encode(fragment, &[]).to_vec();
                 let chunk = DuplicateShred {
                     from: config.identity,
                     wallclock,
@@ -208,15 +213,14 @@ impl Forger<'_> {
                 )
             }
             Flood::Repair => {
-                let (sender, recipient, ask) = (config.identity, peer.identity, Ask::Orphan { slot });
-                let bytes = Request {
-                    sender,
-                    recipient,
+                let request = Request {
+                    sender: config.identity,
+                    recipient: peer.identity,
                     timestamp_ms: wallclock,
                     nonce: number as u32,
-                    ask,
-                }
-                .sign(&*config.signer);
+                    ask: Ask::Orphan { slot },
+                };
+                let bytes = request.sign(&*config.signer);
                 Some(Effect::SendUdp {
                     socket: Socket::Repair,
                     to: peer.addresses.serve_repair?,
@@ -224,7 +228,12 @@ impl Forger<'_> {
                 })
             }
             Flood::Shreds => {
-                let mut shred = Some(self.shred.to_vec()).filter(|shred| shred.len() > SLOT_BYTE)?;
+                if self.shred.len() <= SLOT_BYTE {
+                    return None;
+                }
+
+                // In turn: a bad signature, a distant slot, and an unchanged copy.
+                let mut shred = self.shred.to_vec();
                 match number % 3 {
                     0 => shred[..8].copy_from_slice(&number.to_le_bytes()),
                     1 => shred[SLOT_BYTE] ^= 0x80,
@@ -240,13 +249,13 @@ impl Forger<'_> {
         }
     }
 
-    /// A vote in another's name: in gossip for the newest block, or to a leader for a slot far ahead.
+    /// A vote for another validator's account: in gossip for the newest block, or to a leader for a slot far ahead.
     fn vote(&self, peer: &Peer, number: u64) -> Option<Effect> {
-        let (config, stakes, by_gossip) = (
-            &self.node.config,
-            self.bank.current_epoch_stakes(),
-            number.is_multiple_of(2),
-        );
+        let config = self.node.config;
+        let stakes = self.bank.current_epoch_stakes();
+        let by_gossip = number.is_multiple_of(2);
+        let slots_ahead = if by_gossip { 0 } else { 1_000 + number };
+
         let others: Vec<_> = stakes
             .by_vote_account
             .keys()
@@ -254,7 +263,7 @@ impl Forger<'_> {
             .collect();
         let vote = VoteOnWire {
             vote_account: *others[(number as usize / 2).checked_rem(others.len())?],
-            slots: vec![(self.bank.slot().get() + if by_gossip { 0 } else { 1_000 + number }, 1)],
+            slots: vec![(self.bank.slot().get() + slots_ahead, 1)],
             root: None,
             hash: self.bank.hash(),
             block_id: Hash::default(),
@@ -262,6 +271,7 @@ impl Forger<'_> {
             switch: false,
         };
         let vote = vote::tower_sync_transaction(&vote, self.bank.last_blockhash(), &config.key, &config.key);
+
         if by_gossip {
             let vote = Vote::new(config.identity, vote.into_legacy_transaction()?, self.now.unix_ms)?;
             return self.push(peer, CrdsData::Vote(VOTE_INDEX, vote), &*config.signer);

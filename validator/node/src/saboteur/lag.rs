@@ -8,7 +8,7 @@ use std::{collections::VecDeque, time::Duration};
 use sundog_types::{Now, Slot, shred::View};
 
 /// The most shreds held back, 80 MB. When it is full, the oldest is let in early.
-const HELD_MAX: usize = 65_536;
+const DELAYED_MAX: usize = 65_536;
 
 #[derive(Default)]
 pub(super) struct Lag {
@@ -17,14 +17,14 @@ pub(super) struct Lag {
     /// The highest slot of any shred so far.
     newest: Slot,
     /// When the first shred of that slot came.
-    newest_came: Now,
-    held: VecDeque<Held>,
+    newest_arrival: Now,
+    delayed: VecDeque<DelayedShred>,
 }
 
-struct Held {
+struct DelayedShred {
     input: Input,
     slot: Slot,
-    came: Now,
+    arrival: Now,
     /// The highest slot when it came. The wait starts there, so that a shred of an old slot waits as long as any other.
     newest: Slot,
 }
@@ -36,13 +36,15 @@ impl Lag {
         self.slot_time = slot_time;
     }
 
-    /// What goes into the node now.
+    /// Returns the input that the node gets now, if any.
     pub(super) fn admit(&mut self, now: Now, input: Input) -> Option<Input> {
         let slot = |bytes| View::read(bytes).map(|shred| shred.slot()).unwrap_or_default();
         match &input {
-            Input::Shred { bytes, .. } if self.slots > 0 => self.hold(now, slot(bytes), input),
+            Input::Shred { bytes, .. } if self.slots > 0 => self.delay(now, slot(bytes), input),
             // Repair fills holes in what was let in, and must not bring the node ahead.
-            Input::RepairResponse { bytes, .. } if self.held.front().is_some_and(|next| slot(bytes) >= next.slot) => {
+            Input::RepairResponse { bytes, .. }
+                if self.delayed.front().is_some_and(|next| slot(bytes) >= next.slot) =>
+            {
                 None
             }
             _ => Some(input),
@@ -50,35 +52,41 @@ impl Lag {
     }
 
     /// Returns the oldest shred if there is no room for this one.
-    fn hold(&mut self, now: Now, slot: Slot, input: Input) -> Option<Input> {
+    fn delay(&mut self, now: Now, slot: Slot, input: Input) -> Option<Input> {
         if slot > self.newest {
-            (self.newest, self.newest_came) = (slot, now);
+            self.newest = slot;
+            self.newest_arrival = now;
         }
-        self.held.push_back(Held {
+        self.delayed.push_back(DelayedShred {
             input,
             slot,
-            came: now,
+            arrival: now,
             newest: self.newest,
         });
 
-        let is_full = self.held.len() > HELD_MAX;
-        self.held.pop_front_if(|_| is_full).map(|held| held.input)
+        if self.delayed.len() <= DELAYED_MAX {
+            return None;
+        }
+        self.delayed.pop_front().map(|shred| shred.input)
     }
 
     pub(super) fn due(&self) -> Option<Now> {
-        let next = self.held.front()?;
+        let next = self.delayed.front()?;
         let slots_passed = u32::try_from(self.newest.get() - next.newest.get()).unwrap_or(u32::MAX);
 
         // The remaining slots are counted by time, because the chain may be waiting for this node's votes.
-        let by_chain = self
-            .newest_came
-            .after(self.slot_time * self.slots.saturating_sub(slots_passed));
-        Some(by_chain.max(next.came.after(self.slot_time * self.slots)))
+        let slots_left = self.slots.saturating_sub(slots_passed);
+        let by_chain = self.newest_arrival.after(self.slot_time * slots_left);
+        // A shred with a forged slot must not shorten the wait.
+        let by_clock = next.arrival.after(self.slot_time * self.slots);
+        Some(by_chain.max(by_clock))
     }
 
     pub(super) fn release(&mut self, now: Now) -> Option<Input> {
-        let is_due = now.reached(self.due()?);
-        self.held.pop_front_if(|_| is_due).map(|held| held.input)
+        if !now.reached(self.due()?) {
+            return None;
+        }
+        self.delayed.pop_front().map(|shred| shred.input)
     }
 }
 
@@ -110,9 +118,9 @@ mod tests {
         for slot in 1..=200 {
             let now = at(slot * slot_ms);
             while lag.release(now).is_some() {}
-            assert!(lag.hold(now, Slot::new(slot), shred()).is_none());
+            assert!(lag.delay(now, Slot::new(slot), shred()).is_none());
         }
-        lag.held.len()
+        lag.delayed.len()
     }
 
     #[test]
@@ -124,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chain_that_stands_still_does_not_hold_shreds_for_good() {
+    fn delayed_shreds_are_released_even_if_the_chain_stalls() {
         let mut lag = lagging(50);
         slots_behind(&mut lag, 200);
         while lag.release(at(200 * 200 + 50 * 100)).is_some() {}
@@ -135,7 +143,7 @@ mod tests {
     fn a_forged_slot_neither_shortens_the_wait_nor_blocks_later_shreds() {
         let mut lag = lagging(50);
         for slot in [1, u64::MAX, 2] {
-            lag.hold(at(0), Slot::new(slot), shred());
+            lag.delay(at(0), Slot::new(slot), shred());
         }
         assert!(lag.release(at(4_999)).is_none());
         assert_eq!(std::iter::from_fn(|| lag.release(at(5_000))).count(), 3);
@@ -143,10 +151,11 @@ mod tests {
 
     #[test]
     fn a_full_queue_releases_its_oldest_shreds_early_and_loses_none() {
-        let (mut lag, now) = (lagging(10), Now::default());
-        assert_eq!((0..HELD_MAX + 3).filter_map(|_| lag.admit(now, shred())).count(), 3);
+        let mut lag = lagging(10);
+        let now = Now::default();
+        assert_eq!((0..DELAYED_MAX + 3).filter_map(|_| lag.admit(now, shred())).count(), 3);
         assert!(lag.release(now).is_none());
         lag.set(0, SLOT_TIME);
-        assert_eq!(std::iter::from_fn(|| lag.release(now)).count(), HELD_MAX);
+        assert_eq!(std::iter::from_fn(|| lag.release(now)).count(), DELAYED_MAX);
     }
 }

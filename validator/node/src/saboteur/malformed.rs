@@ -39,24 +39,27 @@ pub(super) fn deployment(payer: &Pubkey, number: u64) -> Vec<Instruction> {
     let length = file.len() as u64;
     // Neighbouring numbers change distant bytes, and in each pass by another value.
     file[(number.wrapping_mul(7) % length) as usize] ^= number.div_ceil(length) as u8;
+
     let [buffer, program] = ["b", "p"].map(|seed| Pubkey::create_with_seed(payer, seed, &LOADER).expect("it is short"));
     let (data, _) = Pubkey::find_program_address(&[program.as_ref()], &LOADER);
-    let of_loader = |data: &[&[u8]], written: &[Pubkey], read: &[Pubkey]| {
-        let written = written.iter().map(|key| AccountMeta::new(*key, key == payer));
+    let loader_instruction = |data: &[&[u8]], writable: &[Pubkey], read: &[Pubkey]| {
+        let writable = writable.iter().map(|key| AccountMeta::new(*key, key == payer));
         let read = read.iter().map(|key| AccountMeta::new_readonly(*key, key == payer));
         Instruction {
             program_id: LOADER,
-            accounts: written.chain(read).collect(),
+            accounts: writable.chain(read).collect(),
             data: data.concat(),
         }
     };
+
+    // The loader's `InitializeBuffer`, `Write` and `DeployWithMaxDataLen`.
     let [initialize, write, deploy] = [0_u32, 1, 2].map(u32::to_le_bytes);
     vec![
         create_account_with_seed(payer, &buffer, payer, "b", LAMPORTS, BUFFER_STATE + length, &LOADER),
         create_account_with_seed(payer, &program, payer, "p", LAMPORTS, PROGRAM_STATE, &LOADER),
-        of_loader(&[&initialize], &[buffer], &[*payer]),
-        of_loader(&[&write, &[0; 4], &length.to_le_bytes(), &file], &[buffer], &[*payer]),
-        of_loader(
+        loader_instruction(&[&initialize], &[buffer], &[*payer]),
+        loader_instruction(&[&write, &[0; 4], &length.to_le_bytes(), &file], &[buffer], &[*payer]),
+        loader_instruction(
             &[&deploy, &length.to_le_bytes()],
             &[*payer, data, program, buffer],
             &[sysvar::rent::ID, sysvar::clock::ID, system_program::ID, *payer],
@@ -89,6 +92,7 @@ mod tests {
                 other => panic!("number {number}: {other:?}"),
             }
         };
+        // Instruction 4 is the deployment, and 5 the transfer that always fails.
         assert_eq!(fails_at(0), 5);
         let refused = (1..3_000).filter(|number| fails_at(number * 23) == 4).count();
         assert!((1_000..2_900).contains(&refused), "{refused}");

@@ -35,37 +35,38 @@ use sundog_types::{
 use targets::Targets;
 use view::{Moment, NodeView};
 
-/// Blocks for which it remembers who got the second version. An older one reaches them in the first version too.
-const DECEIVED_MAX: usize = 8;
+/// The most duplicate blocks whose recipients are remembered. For older slots, they get the original block too.
+const EQUIVOCATIONS_MAX: usize = 8;
 
 /// Drives a node, and makes it do what a [`NodeFaults`] says. By default that is nothing wrong.
 pub struct Saboteur {
     node_faults: NodeFaults,
     targets: Targets,
-    /// Our block whose batch was shredded last, and the tampering with it, which lasts from the block's start to its
-    /// end.
-    block: (Slot, Option<BlockTampering>),
-    deceived: BoundedMap<Slot, Vec<Pubkey>>,
+    /// The slot of our block whose batch was shredded last.
+    block_slot: Slot,
+    /// The tampering with that block. It is chosen at the first batch and lasts to the end, even if the faults change.
+    tampering: Option<BlockTampering>,
+    /// For each slot in which we equivocated, the peers that get the duplicate block instead of the original.
+    duplicate_recipients: BoundedMap<Slot, Vec<Pubkey>>,
     pub(crate) diversions: Diversions,
     flooder: Flooder,
     lag: Lag,
-    /// Packets that were sent while some are cut short.
+    /// The packets that were sent under a truncation fault.
     packets: usize,
 }
 
 impl Default for Saboteur {
     fn default() -> Self {
-        let (node_faults, targets, block, diversions, flooder, lag, packets) = Default::default();
-        let deceived = BoundedMap::new(DECEIVED_MAX, Evict::Lowest);
         Self {
-            node_faults,
-            targets,
-            block,
-            deceived,
-            diversions,
-            flooder,
-            lag,
-            packets,
+            node_faults: NodeFaults::default(),
+            targets: Targets::default(),
+            block_slot: Slot::default(),
+            tampering: None,
+            duplicate_recipients: BoundedMap::new(EQUIVOCATIONS_MAX, Evict::Lowest),
+            diversions: Diversions::default(),
+            flooder: Flooder::default(),
+            lag: Lag::default(),
+            packets: 0,
         }
     }
 }
@@ -80,7 +81,7 @@ impl Saboteur {
     /// The slot of our newest block, if it was tampered with.
     #[must_use]
     pub fn lied_in(&self) -> Option<Slot> {
-        self.block.1.as_ref().map(|tampering| tampering.slot)
+        self.tampering.as_ref().map(|tampering| tampering.slot)
     }
 
     pub(crate) fn set_faults(&mut self, node_faults: NodeFaults, now: Now, slot_time: Duration) {
@@ -98,16 +99,20 @@ impl Saboteur {
         out: &mut Effects<Effect>,
     ) -> Option<Input> {
         match &mut input {
-            Input::Done(Done::Shredded { shredder, sets, .. }) if self.deceived.contains_key(&shredder.slot()) => {
-                let others = self
-                    .targets
-                    .members
-                    .iter()
-                    .filter(|member| !self.deceived[&shredder.slot()].contains(member));
-                self.send_straight(node, &others.copied().collect::<Vec<_>>(), sets, out);
+            // The members that did not get the duplicate block get the original.
+            Input::Done(Done::Shredded { shredder, sets, .. })
+                if let Some(recipients) = self.duplicate_recipients.get(&shredder.slot()) =>
+            {
+                let members = self.targets.members.iter().copied();
+                let others: Vec<Pubkey> = members.filter(|member| !recipients.contains(member)).collect();
+                self.send_directly(node, &others, sets, out);
             }
-            Input::Done(done) => self.block.1.iter().for_each(|tampering| tampering.spoil(done)),
-            Input::Shred { bytes, .. } => self.flooder.see(bytes),
+            Input::Done(done) => {
+                if let Some(tampering) = &self.tampering {
+                    tampering.corrupt_last_fec_set(done);
+                }
+            }
+            Input::Shred { bytes, .. } => self.flooder.remember_shred(bytes),
             Input::Sync(sync::Input::Frame { link, .. }) if self.refuses_sync() => {
                 out.push(Effect::Sync(sync::Effect::Close { link: *link }));
                 return None;
@@ -119,7 +124,8 @@ impl Saboteur {
 
     /// Holds an input back if it is diverted or the node lags. Returns the input that the node gets now, if any.
     pub(crate) fn admit(&mut self, now: Now, input: Input, gulfstream: &mut Gulfstream) -> Option<Input> {
-        self.lag.admit(now, self.diversions.admit(input, gulfstream)?)
+        let input = self.diversions.admit(input, gulfstream)?;
+        self.lag.admit(now, input)
     }
 
     /// The next input that has been held back long enough.
@@ -154,12 +160,12 @@ impl Saboteur {
 
     /// Changes or drops the effects from index `from` on.
     pub(crate) fn tamper_with_effects(&mut self, node: &NodeView<'_>, from: usize, out: &mut Effects<Effect>) {
-        let mut more = Vec::new();
+        let mut added = Vec::new();
         let is_dropped = |effect: &mut Effect| {
             match effect {
-                Effect::Run(Job::Shred(batch)) => self.tamper_with_block(node, batch, None, &mut more),
+                Effect::Run(Job::Shred(batch)) => self.tamper_with_block(node, batch, None, &mut added),
                 Effect::Run(Job::ShredMarker { batch, marker }) => {
-                    self.tamper_with_block(node, batch, Some(marker), &mut more)
+                    self.tamper_with_block(node, batch, Some(marker), &mut added)
                 }
                 Effect::Run(Job::Replay(replay)) if self.node_faults.has(&Fault::Diverge) => diverge(replay),
                 Effect::SendShred { .. }
@@ -169,7 +175,7 @@ impl Saboteur {
                 } if self.withholds_shreds() => {
                     return true;
                 }
-                Effect::SendShred { to, shred, .. } if self.is_deceived(to, shred) => return true,
+                Effect::SendShred { to, shred, .. } if self.gets_duplicate_instead(to, shred) => return true,
                 Effect::SendShred { shred: bytes, .. }
                 | Effect::SendUdp { bytes, .. }
                 | Effect::SendVote { bytes, .. } => self.truncate(bytes),
@@ -186,19 +192,25 @@ impl Saboteur {
             false
         };
         out.extract_if(from.., is_dropped).for_each(drop);
-        out.append(&mut more);
+        out.append(&mut added);
     }
 
-    fn is_deceived(&self, peer: &Pubkey, shred: &[u8]) -> bool {
-        let deceived = || self.deceived.get(&ShredView::read(shred).ok()?.slot());
-        self.block.1.is_some() && deceived().is_some_and(|deceived| deceived.contains(peer))
+    fn gets_duplicate_instead(&self, peer: &Pubkey, shred: &[u8]) -> bool {
+        if self.tampering.is_none() {
+            return false;
+        }
+        let Ok(shred) = ShredView::read(shred) else {
+            return false;
+        };
+        let recipients = self.duplicate_recipients.get(&shred.slot());
+        recipients.is_some_and(|recipients| recipients.contains(peer))
     }
 
     fn truncate(&mut self, bytes: &mut Bytes) {
         for fault in &self.node_faults.faults {
             let Fault::Truncate { percent } = fault else { continue };
             self.packets += 1;
-            // Steps of 37 visit each of a hundred numbers, and spread the cuts evenly.
+            // 37 is coprime to 100, so this truncates exactly `percent` of every 100 packets, spread evenly.
             if self.packets % 100 * 37 % 100 < usize::from(*percent) {
                 bytes.truncate(self.packets % bytes.len().max(1));
             }
@@ -213,46 +225,39 @@ impl Saboteur {
         out: &mut Effects<Effect>,
     ) {
         let slot = batch.shredder.slot();
-        if self.block.0 != slot {
-            self.block = (slot, self.begin_tampering(node, batch));
+        if self.block_slot != slot {
+            self.tampering = self.begin_tampering(node, batch);
+            self.block_slot = slot;
         }
-        let tell = |tampering: &mut BlockTampering| match marker {
-            Some(marker) => tampering.tell_marker(batch, marker).pop(),
-            None => tampering.tell(batch).pop(),
+        let Some(tampering) = &mut self.tampering else { return };
+
+        let mut duplicates = match marker {
+            Some(marker) => tampering.shred_marker(batch, marker),
+            None => tampering.tamper_with_batch(batch),
         };
-        let Some(sets) = self.block.1.as_mut().and_then(tell) else {
-            return;
-        };
-        self.send_straight(
-            node,
-            self.deceived.get(&slot).map_or(&[], |deceived| deceived),
-            &sets,
-            out,
-        );
+        let Some(sets) = duplicates.pop() else { return };
+        let recipients = self.duplicate_recipients.get(&slot).map_or(&[][..], Vec::as_slice);
+        self.send_directly(node, recipients, &sets, out);
+
+        // Without retransmission, the other members would never see the duplicate block. One coding shred of each FEC
+        // set stands in for what a Turbine tree would bring them.
         if node.config.policies.network.broadcasts_shreds_directly {
-            // Nobody retransmits, so the others get the glimpse of it that a tree would give them.
-            let glimpse = |set: &FecSet| FecSet {
+            let one_coding_shred = |set: &FecSet| FecSet {
                 root: set.root,
                 data: Vec::new(),
                 code: set.code[..1].to_vec(),
             };
-            self.send_straight(
-                node,
-                &self.targets.members,
-                &sets.iter().map(glimpse).collect::<Vec<_>>(),
-                out,
-            );
+            let samples: Vec<FecSet> = sets.iter().map(one_coding_shred).collect();
+            self.send_directly(node, &self.targets.members, &samples, out);
         }
     }
 
-    /// Each version goes straight to those who are to get it: a tree would mix them at once.
-    fn send_straight(&self, node: &NodeView<'_>, to: &[Pubkey], sets: &[FecSet], out: &mut Effects<Effect>) {
-        for peer in self
-            .targets
-            .among(node.peers, node.config.identity, to)
-            .into_iter()
-            .filter(|_| !self.withholds_shreds())
-        {
+    /// Sends one version of a block straight to its recipients, because a Turbine tree would mix the versions.
+    fn send_directly(&self, node: &NodeView<'_>, to: &[Pubkey], sets: &[FecSet], out: &mut Effects<Effect>) {
+        if self.withholds_shreds() {
+            return;
+        }
+        for peer in self.targets.among(node.peers, node.config.identity, to) {
             let Some(addresses) = Route::of(&peer.addresses) else {
                 continue;
             };
@@ -270,23 +275,18 @@ impl Saboteur {
         self.node_faults.faults.iter().find_map(|fault| match fault {
             Fault::Spoil { how } => Some(BlockTampering::begin(node.forks, batch, Some(*how))),
             Fault::Equivocate { to } => {
-                let deceived = if to.is_empty() {
-                    self.targets
-                        .members
-                        .iter()
-                        .filter(|member| **member != node.config.identity)
-                        .step_by(2)
-                        .copied()
-                        .collect()
+                let members = &self.targets.members;
+                let recipients = if to.is_empty() {
+                    // By default, every second peer gets the duplicate block.
+                    let peers = members.iter().filter(|member| **member != node.config.identity);
+                    peers.step_by(2).copied().collect()
                 } else {
-                    to.iter()
-                        .filter_map(|number| self.targets.members.get(*number))
-                        .copied()
-                        .collect()
+                    to.iter().filter_map(|number| members.get(*number)).copied().collect()
                 };
+
                 let mut tampering = BlockTampering::begin(node.forks, batch, None);
-                tampering.add_version(batch, node.config.key.insecure_clone(), node.config.identity);
-                self.deceived.insert(tampering.slot, deceived);
+                tampering.add_duplicate(batch, node.config.key.insecure_clone(), node.config.identity);
+                self.duplicate_recipients.insert(tampering.slot, recipients);
                 Some(tampering)
             }
             _ => None,

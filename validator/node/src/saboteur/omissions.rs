@@ -10,26 +10,29 @@ const WITHHELD_MAX: usize = 256;
 
 #[derive(Default)]
 pub(crate) struct Omissions {
-    votes: bool,
-    block_ids: bool,
+    withholds_votes: bool,
+    omits_block_ids: bool,
     withheld: VecDeque<OurVote>,
 }
 
 impl Omissions {
     pub(crate) fn set(&mut self, node_faults: &NodeFaults) {
-        self.votes = node_faults.has(&Fault::Withhold { what: Withheld::Votes });
-        self.block_ids = node_faults.has(&Fault::Downgrade);
+        self.withholds_votes = node_faults.has(&Fault::Withhold { what: Withheld::Votes });
+        self.omits_block_ids = node_faults.has(&Fault::Downgrade);
     }
 
     /// The vote to cast now, if any.
     pub(crate) fn filter(&mut self, mut vote: OurVote, out: &mut Effects<Effect>) -> Option<OurVote> {
         if let OurVote::Tower(ours) = &mut vote
-            && self.block_ids
+            && self.omits_block_ids
         {
             ours.vote.block_id = Hash::default();
         }
+        if !self.withholds_votes {
+            return Some(vote);
+        }
+
         match vote {
-            _ if !self.votes => Some(vote),
             // Its lockout applies all the same, so observers must know of it. The next vote includes it.
             OurVote::Tower(ours) => {
                 out.push(Effect::Event(ours.event()));
@@ -48,7 +51,7 @@ impl Omissions {
 
     /// The withheld votes, once the fault has ended. The cluster may be waiting for them.
     pub(crate) fn release(&mut self) -> VecDeque<OurVote> {
-        if self.votes {
+        if self.withholds_votes {
             VecDeque::new()
         } else {
             std::mem::take(&mut self.withheld)
@@ -64,7 +67,7 @@ mod tests {
     #[test]
     fn withheld_votes_leave_when_the_queue_is_full_or_the_fault_ends() {
         let mut omissions = Omissions {
-            votes: true,
+            withholds_votes: true,
             ..Omissions::default()
         };
         let slot = |vote: OurVote| {
@@ -81,7 +84,7 @@ mod tests {
             .collect();
         assert_eq!(sent, [0, 1]);
         assert!(omissions.release().is_empty());
-        omissions.votes = false;
+        omissions.withholds_votes = false;
         assert!(omissions.release().into_iter().map(slot).eq(2..WITHHELD_MAX as u64 + 2));
     }
 }

@@ -55,7 +55,8 @@ mod tests {
             faults: vec![Fault::SlowCpu { factor: 30 }],
             ..NodeFaults::default()
         };
-        let (mut slowdown, seconds) = (Slowdown::default(), Duration::from_secs);
+        let seconds = Duration::from_secs;
+        let mut slowdown = Slowdown::default();
         slowdown.set(&NodeFaults::default(), seconds(2));
         assert!(!slowdown.has_slowed(seconds(3), seconds(3)));
 

@@ -109,9 +109,7 @@ mod tests {
             identities,
         });
         let chosen = targets.among(&peers, key(1), &targets.members);
-        assert_eq!(
-            Vec::from_iter(chosen.iter().map(|peer| peer.identity)),
-            [key(2), key(7)]
-        );
+        let identities: Vec<Pubkey> = chosen.iter().map(|peer| peer.identity).collect();
+        assert_eq!(identities, [key(2), key(7)]);
     }
 }

@@ -56,23 +56,22 @@ pub(crate) struct Storage {
 
 impl Storage {
     pub(crate) fn new(retention: Kept, ledger: Ledger) -> Self {
-        let (ids, shred_buffer, awaited, unsaved_votes, unwritten_blocks) = Default::default();
         Self {
             ledger,
             retention,
             has_logged_purge: false,
-            ids,
-            shred_buffer,
-            awaited,
-            unsaved_votes,
-            unwritten_blocks,
+            ids: Ids::default(),
+            shred_buffer: ShredBuffer::default(),
+            awaited: BTreeMap::new(),
+            unsaved_votes: None,
+            unwritten_blocks: Vec::new(),
         }
     }
 
     pub(crate) fn write_durably(&mut self, batch: Batch, purpose: Awaited, out: &mut Effects<Effect>) {
         out.push(Effect::Write {
             batch,
-            durable: Some(self.expect(purpose)),
+            durable: Some(self.register_write(purpose)),
         });
     }
 
@@ -108,9 +107,11 @@ impl Storage {
     /// disk. They always stay, because a restarted node replays them.
     pub(crate) fn purge(&mut self, rooted: &[Slot], unwritten: &[Slot], out: &mut Effects<Effect>) {
         let counted = self.retention.root(rooted, &self.ledger);
-        let below = unwritten
-            .first()
-            .map_or(self.retention.from(), |first| self.retention.from().min(*first));
+        let mut below = self.retention.from();
+        if let Some(first_unwritten) = unwritten.first() {
+            below = below.min(*first_unwritten);
+        }
+
         match counted.and_then(|()| self.ledger.purge(below, PURGE_MAX)) {
             Ok(batch) if batch.is_empty() => {}
             Ok(batch) => {
@@ -121,7 +122,7 @@ impl Storage {
         }
     }
 
-    /// Says once why blocks are purged. The limits can take turns, so only the first one is named.
+    /// Logs once why blocks are purged. The limits can alternate, so only the first one that is reached is named.
     fn log_purge(&mut self, below: Slot) {
         if !self.has_logged_purge
             && let Some(limit) = self.retention.reached()
@@ -137,8 +138,9 @@ impl Storage {
         let Some((votes, bytes)) = self.unsaved_votes.take() else {
             return;
         };
+        // Writes keep their order, so an empty durable write flushes all earlier ones.
         self.write_durably(Batch::default(), Awaited::Blocks, out);
-        let id = self.expect(Awaited::Votes(votes));
+        let id = self.register_write(Awaited::Votes(votes));
         out.push(Effect::SaveTower { id, bytes });
     }
 
@@ -151,7 +153,8 @@ impl Storage {
         out.extend(blocks.map(Effect::WriteTransactions));
     }
 
-    fn expect(&mut self, purpose: Awaited) -> u64 {
+    /// Remembers the purpose of a durable write. Returns the id that its acknowledgment will carry.
+    fn register_write(&mut self, purpose: Awaited) -> u64 {
         let id = self.ids.take();
         self.awaited.insert(id, purpose);
         id

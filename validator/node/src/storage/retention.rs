@@ -4,11 +4,11 @@ use std::{collections::VecDeque, fmt};
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_types::Slot;
 
-/// Slots below the root whose blocks stay whatever they hold: peers that are behind fetch them from here, and this node
-/// executes them again after a restart.
+/// Blocks in this many slots below the root are exempt from the size limits. Peers that are behind fetch them from
+/// here, and this node replays them after a restart.
 pub const LEDGER_SLOTS_MIN: u64 = 512;
 
-/// What the operator wants kept.
+/// The operator's limits on the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retention {
     /// The most slots below the root. `u64::MAX` keeps blocks of any age.
@@ -18,6 +18,12 @@ pub struct Retention {
     pub shreds: Option<u64>,
     /// The same for their bytes.
     pub bytes: Option<u64>,
+}
+
+impl Retention {
+    const fn limits_size(&self) -> bool {
+        self.shreds.is_some() || self.bytes.is_some()
+    }
 }
 
 impl Default for Retention {
@@ -30,7 +36,7 @@ impl Default for Retention {
     }
 }
 
-/// The limit that made a node give up a block, with its value.
+/// The limit that made a node purge a block, with its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Limit {
     Slots(u64),
@@ -48,9 +54,9 @@ impl fmt::Display for Limit {
     }
 }
 
-/// A block, and what it counts towards the limits that are set.
+/// The size of a block. A measure that has no limit is left at 0.
 #[derive(Debug)]
-struct Counted {
+struct BlockSize {
     slot: Slot,
     shreds: u64,
     bytes: u64,
@@ -62,9 +68,9 @@ pub(crate) struct Kept {
     bounds: Retention,
     /// The lowest slot whose block stays.
     from: Slot,
-    /// With a limit: the blocks from there on, the oldest first. One for each slot that is kept at most.
-    blocks: VecDeque<Counted>,
-    /// The sums of these.
+    /// The blocks from `from` on, oldest first, and at most one for each slot. Empty unless there is a size limit.
+    blocks: VecDeque<BlockSize>,
+    /// The totals of `blocks`.
     shreds: u64,
     bytes: u64,
     /// The oldest root that this node serves.
@@ -74,7 +80,7 @@ pub(crate) struct Kept {
 }
 
 impl Kept {
-    /// What a ledger with this root keeps. It reads no more blocks than that.
+    /// Measures the blocks from the root downward, and stops reading once a limit is exceeded.
     pub(crate) fn new(bounds: Retention, ledger: &Ledger, root: Slot) -> Result<Self, LedgerError> {
         let mut kept = Self {
             bounds,
@@ -93,13 +99,17 @@ impl Kept {
         };
         let lowest = root.saturating_sub(bounds.slots).max(oldest);
 
-        let mut next = bounds.shreds.or(bounds.bytes).and(Some(root));
-        while let Some(slot) = next.filter(|_| kept.exceeded(root).is_none()) {
-            let counted = kept.count(slot, ledger)?;
-            kept.blocks.push_front(counted);
-            next = slot.previous().filter(|slot| *slot >= lowest);
+        if bounds.limits_size() {
+            let mut next = Some(root);
+            while let Some(slot) = next
+                && kept.exceeded_limit(root).is_none()
+            {
+                let size = kept.count(slot, ledger)?;
+                kept.blocks.push_front(size);
+                next = slot.previous().filter(|slot| *slot >= lowest);
+            }
         }
-        kept.cut(root);
+        kept.enforce_limits(root);
         Ok(kept)
     }
 
@@ -108,7 +118,7 @@ impl Kept {
         self.from
     }
 
-    /// The limit that last made it give up a block.
+    /// The limit that last caused a block to be purged.
     pub(crate) const fn reached(&self) -> Option<Limit> {
         self.reached
     }
@@ -118,48 +128,69 @@ impl Kept {
         self.served = Some(oldest);
     }
 
-    fn count(&mut self, slot: Slot, ledger: &Ledger) -> Result<Counted, LedgerError> {
-        let shreds = self.bounds.shreds.map_or(Ok(0), |_| ledger.shred_count(slot))?;
-        let bytes = self.bounds.bytes.map_or(Ok(0), |_| ledger.block_bytes(slot))?;
+    /// Measures a block, and adds it to the totals.
+    fn count(&mut self, slot: Slot, ledger: &Ledger) -> Result<BlockSize, LedgerError> {
+        let shreds = if self.bounds.shreds.is_some() {
+            ledger.shred_count(slot)?
+        } else {
+            0
+        };
+        let bytes = if self.bounds.bytes.is_some() {
+            ledger.block_bytes(slot)?
+        } else {
+            0
+        };
         self.shreds += shreds;
         self.bytes += bytes;
-        Ok(Counted { slot, shreds, bytes })
+        Ok(BlockSize { slot, shreds, bytes })
     }
 
-    /// Counts the blocks up to a new root, and gives up the oldest ones that are too much. Shreds that were not written
-    /// by now are not counted.
+    /// Counts the blocks up to a new root, and releases the oldest ones that exceed a limit. Shreds that are not
+    /// written yet are not counted.
     pub(crate) fn root(&mut self, chain: &[Slot], ledger: &Ledger) -> Result<(), LedgerError> {
         let Some(root) = chain.last() else { return Ok(()) };
-        let has_limit = self.bounds.shreds.or(self.bounds.bytes).is_some();
-        for slot in chain.iter().filter(|_| has_limit) {
-            let counted = self.count(*slot, ledger)?;
-            self.blocks.push_back(counted);
+        if self.bounds.limits_size() {
+            for slot in chain {
+                let size = self.count(*slot, ledger)?;
+                self.blocks.push_back(size);
+            }
         }
-        self.cut(*root);
+        self.enforce_limits(*root);
         Ok(())
     }
 
     /// The limit on size for which the oldest block must go.
-    fn exceeded(&self, root: Slot) -> Option<Limit> {
+    fn exceeded_limit(&self, root: Slot) -> Option<Limit> {
         let recent = root.saturating_sub(LEDGER_SLOTS_MIN);
         let needed = self.served.map_or(recent, |served| served.min(recent));
         if self.blocks.front().is_none_or(|block| block.slot >= needed) {
             return None;
         }
 
-        let shreds = self.bounds.shreds.filter(|most| self.shreds > *most).map(Limit::Shreds);
-        shreds.or(self.bounds.bytes.filter(|most| self.bytes > *most).map(Limit::Bytes))
+        if let Some(limit) = self.bounds.shreds
+            && self.shreds > limit
+        {
+            return Some(Limit::Shreds(limit));
+        }
+        if let Some(limit) = self.bounds.bytes
+            && self.bytes > limit
+        {
+            return Some(Limit::Bytes(limit));
+        }
+        None
     }
 
-    fn cut(&mut self, root: Slot) {
-        if root.saturating_sub(self.bounds.slots) > self.from {
-            self.from = root.saturating_sub(self.bounds.slots);
+    /// Advances `from` past the blocks that are too old, then past those that exceed a size limit.
+    fn enforce_limits(&mut self, root: Slot) {
+        let oldest_allowed = root.saturating_sub(self.bounds.slots);
+        if oldest_allowed > self.from {
+            self.from = oldest_allowed;
             self.reached = Some(Limit::Slots(self.bounds.slots));
         }
 
-        while let Some(&Counted { slot, shreds, bytes }) = self.blocks.front() {
+        while let Some(&BlockSize { slot, shreds, bytes }) = self.blocks.front() {
             if slot >= self.from {
-                let Some(limit) = self.exceeded(root) else { return };
+                let Some(limit) = self.exceeded_limit(root) else { return };
                 self.from = slot.next();
                 self.reached = Some(limit);
             }
@@ -191,7 +222,9 @@ mod tests {
             let mut shredder = Shredder::new(Slot::new(slot), Slot::new(slot - 1), 7, Hash::default()).expect("near");
             let sets = shredder.shred(&[7; 9], 0, true, &leader).expect("room");
             let mut batch = Batch::default();
-            sets.iter().for_each(|set| put_shreds(&mut batch, &set.data));
+            for set in &sets {
+                put_shreds(&mut batch, &set.data);
+            }
             sundog_ledger::put_block(&mut batch, Slot::new(slot), &[], &Default::default());
             store.commit(&batch, false).expect("memory");
         }
@@ -243,7 +276,8 @@ mod tests {
                 root,
             )
             .expect("memory");
-            assert_eq!(Vec::from_iter(kept.blocks.iter().map(|block| block.slot)), [root]);
+            let slots: Vec<Slot> = kept.blocks.iter().map(|block| block.slot).collect();
+            assert_eq!(slots, [root]);
         }
     }
 
@@ -266,10 +300,9 @@ mod tests {
             (None, 610, 20),
             (Some(90), 690, 90),
         ] {
-            snapshot
-                .map(Slot::new)
-                .into_iter()
-                .for_each(|slot| kept.serve_from(slot));
+            if let Some(slot) = snapshot {
+                kept.serve_from(Slot::new(slot));
+            }
             kept.root(&[Slot::new(root)], &ledger).expect("memory");
             assert_eq!(kept.from().get(), from, "root {root}");
         }
@@ -315,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_limit_that_was_set_gives_up_blocks_and_it_is_named() {
+    fn only_a_configured_limit_purges_blocks_and_is_reported() {
         let empty = Ledger::new(std::sync::Arc::new(sundog_ledger::MemoryStore::new()));
         let root = Slot::new(100_000_000);
         let kept = |bounds| Kept::new(bounds, &empty, root).expect("memory");

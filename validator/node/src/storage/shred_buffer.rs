@@ -1,8 +1,8 @@
-//! Shreds on their way into the ledger. A whole set takes less room, a thirtieth in an empty block, so the parts of a
-//! set wait a moment for the rest.
+//! Buffers shreds on their way into the ledger. A complete FEC set takes less space than its single shreds, a thirtieth
+//! in an empty block, so the first shreds of a set wait a moment for the rest.
 //!
-//! No vote depends on what waits here. Once a block is whole, nothing of it is left here. So no block is frozen, let
-//! alone voted for, before its shreds are in the ledger's queue.
+//! No vote depends on a buffered shred. A block is flushed when it is complete, so it is never frozen, let alone voted
+//! for, before its shreds are in the ledger's write queue.
 
 use std::{collections::BTreeMap, time::Duration};
 use sundog_types::{
@@ -13,23 +13,24 @@ use sundog_types::{
 
 /// How long the first shred of a set waits for the rest, which in a large cluster comes from dozens of roots. Repair is
 /// served from the ledger, so this must be shorter than the time until others ask for a shred.
-const WAIT: Duration = Duration::from_millis(150);
-/// The most shreds that wait: 10 MB, some hundred milliseconds of the busiest leader. Full: all that waits is written
-/// as it is.
+const FLUSH_DELAY: Duration = Duration::from_millis(150);
+/// The most shreds that wait: 10 MB, some hundred milliseconds of the busiest leader. Beyond that, the whole buffer
+/// is flushed.
 pub(super) const SHRED_BUFFER_MAX: usize = 8_192;
 
-type Set = (Slot, FecSetIndex);
+type FecSetKey = (Slot, FecSetIndex);
 
-struct Part {
+struct PartialSet {
     since: Now,
     shreds: BTreeMap<ShredIndex, Shred<Signed>>,
 }
 
-/// The sets that are not whole yet.
+/// The FEC sets whose data shreds are not complete yet.
 #[derive(Default)]
 pub(crate) struct ShredBuffer {
-    parts: BTreeMap<Set, Part>,
-    held: usize,
+    partial_sets: BTreeMap<FecSetKey, PartialSet>,
+    /// The number of shreds in all of them.
+    len: usize,
 }
 
 impl ShredBuffer {
@@ -38,16 +39,18 @@ impl ShredBuffer {
         let mut ready = Vec::new();
         for shred in shreds.iter().filter(|shred| shred.kind() == Kind::Data) {
             let set = (shred.slot(), shred.fec_set_index());
-            let part = self.parts.entry(set).or_insert_with(|| Part {
+            let partial = self.partial_sets.entry(set).or_insert_with(|| PartialSet {
                 since: now,
                 shreds: BTreeMap::new(),
             });
-            self.held += usize::from(part.shreds.insert(shred.index(), shred.clone()).is_none());
-            if part.shreds.len() == SHREDS_PER_KIND {
+            if partial.shreds.insert(shred.index(), shred.clone()).is_none() {
+                self.len += 1;
+            }
+            if partial.shreds.len() == SHREDS_PER_KIND {
                 self.take(set, &mut ready);
             }
         }
-        if self.held > SHRED_BUFFER_MAX {
+        if self.len > SHRED_BUFFER_MAX {
             ready.append(&mut self.take_all());
         }
         ready
@@ -55,12 +58,12 @@ impl ShredBuffer {
 
     /// Takes the shreds that have waited long enough.
     pub(super) fn take_due(&mut self, now: Now) -> Vec<Shred<Signed>> {
-        self.take_if(|_, part| now.reached(part.since.after(WAIT)))
+        self.take_if(|_, partial| now.reached(partial.since.after(FLUSH_DELAY)))
     }
 
     /// Takes all shreds of a slot.
     pub(super) fn take_slot(&mut self, slot: Slot) -> Vec<Shred<Signed>> {
-        self.take_if(|(of, _), _| *of == slot)
+        self.take_if(|(set_slot, _), _| *set_slot == slot)
     }
 
     /// Takes all shreds.
@@ -69,28 +72,30 @@ impl ShredBuffer {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Now> {
-        self.parts
+        self.partial_sets
             .values()
-            .map(|part| Some(part.since.after(WAIT)))
+            .map(|partial| Some(partial.since.after(FLUSH_DELAY)))
             .fold(None, earliest)
     }
 
-    fn take_if(&mut self, which: impl Fn(&Set, &Part) -> bool) -> Vec<Shred<Signed>> {
-        let sets: Vec<Set> = self
-            .parts
+    fn take_if(&mut self, is_selected: impl Fn(&FecSetKey, &PartialSet) -> bool) -> Vec<Shred<Signed>> {
+        let sets: Vec<FecSetKey> = self
+            .partial_sets
             .iter()
-            .filter(|(set, part)| which(set, part))
+            .filter(|(set, partial)| is_selected(set, partial))
             .map(|(set, _)| *set)
             .collect();
         let mut taken = Vec::new();
-        sets.into_iter().for_each(|set| self.take(set, &mut taken));
+        for set in sets {
+            self.take(set, &mut taken);
+        }
         taken
     }
 
-    fn take(&mut self, set: Set, into: &mut Vec<Shred<Signed>>) {
-        if let Some(part) = self.parts.remove(&set) {
-            self.held -= part.shreds.len();
-            into.extend(part.shreds.into_values());
+    fn take(&mut self, set: FecSetKey, into: &mut Vec<Shred<Signed>>) {
+        if let Some(partial) = self.partial_sets.remove(&set) {
+            self.len -= partial.shreds.len();
+            into.extend(partial.shreds.into_values());
         }
     }
 }
@@ -123,19 +128,20 @@ mod tests {
         let set = sets(5, 9).swap_remove(0);
         let mut shred_buffer = ShredBuffer::default();
         assert!(shred_buffer.add(T0, &set[20..]).is_empty());
-        assert_eq!(shred_buffer.poll_timeout(), Some(T0.after(WAIT)));
+        assert_eq!(shred_buffer.poll_timeout(), Some(T0.after(FLUSH_DELAY)));
         assert_eq!(indexes(&shred_buffer.add(T0, &set[..20])), (0..32).collect::<Vec<_>>());
-        assert_eq!((shred_buffer.poll_timeout(), shred_buffer.held), (None, 0));
+        assert_eq!((shred_buffer.poll_timeout(), shred_buffer.len), (None, 0));
     }
 
     #[test]
     fn a_partial_fec_set_is_released_after_a_wait_or_when_its_block_completes() {
-        let (one, other) = (sets(5, 9).swap_remove(0), sets(6, 9).swap_remove(0));
+        let one = sets(5, 9).swap_remove(0);
+        let other = sets(6, 9).swap_remove(0);
         let mut shred_buffer = ShredBuffer::default();
         assert!(shred_buffer.add(T0, &one[3..5]).is_empty());
-        let later = T0.after(WAIT / 2);
+        let later = T0.after(FLUSH_DELAY / 2);
         assert!(shred_buffer.add(later, &other[..7]).is_empty() && shred_buffer.take_due(later).is_empty());
-        assert_eq!(indexes(&shred_buffer.take_due(T0.after(WAIT))), [3, 4]);
+        assert_eq!(indexes(&shred_buffer.take_due(T0.after(FLUSH_DELAY))), [3, 4]);
         assert!(shred_buffer.take_slot(Slot::new(5)).is_empty());
         assert_eq!(shred_buffer.take_slot(Slot::new(6)).len(), 7);
         assert!(shred_buffer.take_all().is_empty());
@@ -148,7 +154,7 @@ mod tests {
         let mut ready = 0;
         for set in &sets {
             ready += shred_buffer.add(T0, &set[..31]).len();
-            assert!(shred_buffer.held <= SHRED_BUFFER_MAX);
+            assert!(shred_buffer.len <= SHRED_BUFFER_MAX);
         }
         assert!(ready > SHRED_BUFFER_MAX, "nothing is lost");
         assert_eq!(ready + shred_buffer.take_all().len(), 31 * sets.len());

@@ -87,15 +87,14 @@ impl Transport {
         self.senders.get(node).map(|sender| sender.heard_at)
     }
 
-    /// Decodes a datagram, if its sender has a rank and is not banned.
-    pub(super) fn decode(
+    /// Refuses a message unless its sender is a validator that is not banned.
+    pub(super) fn admit(
         &mut self,
         from: Pubkey,
-        bytes: &[u8],
+        message: &Message,
         votor: &Votor,
         chain: &ChainView<'_>,
-    ) -> Result<Message, DropReason> {
-        let message = Message::decode(bytes, chain.config.shred_version).or(Err(DropReason::Malformed))?;
+    ) -> Result<(), DropReason> {
         let is_ranked = nearest_ranks(votor, message.slot(), chain).is_some_and(|ranks| ranks.of_node(&from).is_some());
         if !is_ranked || from == chain.config.identity {
             return Err(DropReason::Unstaked);
@@ -106,7 +105,11 @@ impl Transport {
             return Err(DropReason::Banned);
         }
         sender.heard_at = chain.now;
-        Ok(message)
+        Ok(())
+    }
+
+    pub(super) fn has_heard_a_validator(&self) -> bool {
+        !self.senders.is_empty()
     }
 
     pub(super) fn enqueue(

@@ -46,6 +46,7 @@ const FRESH_VOTE_SLOTS: u64 = 48;
 /// Many times what a slot or an identity takes.
 const RESPONSE_BYTES_MAX: u64 = 16 << 10;
 const NO_NEW_VOTES: &str = "the node at --url is behind, or the chain confirms no new votes";
+const IN_EPOCH_STAKES: &str = "the removed stake is still in an epoch's stakes";
 const NOT_FINALIZED: &str = "the transactions are not finalized";
 
 /// The stake that some validators are to have. What others have delegated to them comes on top.
@@ -80,6 +81,8 @@ struct Progress {
     complete_at: Option<Slot>,
     /// The confirmed slot at which the leaving validators had only outside stake active.
     cooled_at: Option<Slot>,
+    /// The last confirmed slot at which a leaving validator had stake of ours active.
+    last_active_at: Option<Slot>,
     /// How many rounds in a row ended with a node's refusal.
     refusals: u32,
 }
@@ -165,12 +168,21 @@ impl Adjustment {
         }
 
         let confirmed = self.client.ledger_slot(Commitment::Confirmed)?;
+        let delegations = self.delegations()?;
+        for vote in step::leaving(&self.validators) {
+            if voters
+                .find(&vote)
+                .is_some_and(|voter| voter.activated_stake > delegations.outside(&vote))
+            {
+                progress.last_active_at = Some(confirmed);
+            }
+        }
+
         let complete_at = *progress.complete_at.get_or_insert(confirmed);
         if progress.has_sent && self.client.ledger_slot(Commitment::Finalized)? < complete_at {
             return Ok(Some(NOT_FINALIZED.to_owned()));
         }
 
-        let delegations = self.delegations()?;
         if self.waits_for_effect
             && let Some(reason) = self.pending_effect(&voters, &delegations, progress)?
         {
@@ -364,7 +376,7 @@ impl Adjustment {
                 .leader_schedule_slot_offset
                 .saturating_add(schedule.slots_per_epoch);
             if confirmed.get() < cooled_at.get().saturating_add(fixed_slots) {
-                return Ok(Some("the removed stake is still in an epoch's stakes".to_owned()));
+                return Ok(Some(IN_EPOCH_STAKES.to_owned()));
             }
         }
 
@@ -406,6 +418,16 @@ impl Adjustment {
                 _ => continue,
             };
             return Ok(Some(format!("{name} {reason}")));
+        }
+
+        // Stake that was active only briefly may be in a future epoch's stakes alone. RPC shows those only through
+        // the leader schedule, in which a small validator may have no slot.
+        if let Some(last_active_at) = progress.last_active_at {
+            let schedule: EpochSchedule = self.client.request("getEpochSchedule", &json!([]))?;
+            let fixed_until = last_active_at.saturating_add(schedule.leader_schedule_slot_offset);
+            if self.client.ledger_slot(Commitment::Confirmed)? < fixed_until {
+                return Ok(Some(IN_EPOCH_STAKES.to_owned()));
+            }
         }
         Ok(None)
     }

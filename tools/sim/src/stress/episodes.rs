@@ -19,9 +19,6 @@ use std::{
 use sundog_faults::{Act, Fault, FaultCommand, Flow, LinkFaults, LinkOrder};
 use sundog_types::Now;
 
-/// How many times as long the jobs of an overloaded host take.
-const OVERLOAD_FACTOR: u32 = 1_000;
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Change {
     Begin,
@@ -100,9 +97,12 @@ impl<'a> EpisodeRunner<'a> {
         while let Some(next) = self.agenda.first_entry().filter(|next| now.reached(next.key().0)) {
             let ((_, index), change) = next.remove_entry();
             let episode = &self.plan.episodes[index];
+            let over = self
+                .origin
+                .after(self.plan.slot_time() * (episode.start + episode.length));
             if change == Change::Begin {
                 self.active.insert(index);
-                self.begin(&episode.trouble, world, client);
+                self.begin(&episode.trouble, over, world, client);
             } else {
                 self.end(&episode.trouble, world, client);
             }
@@ -111,9 +111,6 @@ impl<'a> EpisodeRunner<'a> {
                 self.restore_overlapping(world);
             }
 
-            let over = self
-                .origin
-                .after(self.plan.slot_time() * (episode.start + episode.length));
             let mut after = |average_ms: u64| now.after(Duration::from_millis(self.rng.gen_range(1..=2 * average_ms)));
             let (due, following) = match (&episode.trouble, change) {
                 (_, Change::End) => continue,
@@ -140,7 +137,6 @@ impl<'a> EpisodeRunner<'a> {
         for index in &self.active {
             match self.plan.episodes[*index].trouble {
                 Disruption::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
-                Disruption::Overload { host } => world.slow_down(host, OVERLOAD_FACTOR),
                 Disruption::Absence { host } | Disruption::Departure { host } if world.hosts[host].is_up() => {
                     world.kill(host)
                 }
@@ -149,7 +145,7 @@ impl<'a> EpisodeRunner<'a> {
         }
     }
 
-    fn begin(&mut self, disruption: &Disruption, world: &mut World, client: &mut Client) {
+    fn begin(&mut self, disruption: &Disruption, over: Now, world: &mut World, client: &mut Client) {
         if let Some(command) = command(disruption, world.hosts.len()) {
             world.act(&command).expect("a plan's commands fit its cluster");
         }
@@ -174,7 +170,7 @@ impl<'a> EpisodeRunner<'a> {
             Disruption::Rotation { host, temporary } => {
                 self.rotation = Some(Rotation::begin(world, host, temporary, self.plan.healthy_host()));
             }
-            Disruption::Overload { host } => world.slow_down(host, OVERLOAD_FACTOR),
+            Disruption::Overload { host } => world.hosts[host].cpu.overloaded_until = over,
             Disruption::ForeignState { host } => drop(self.deceived.insert(host)),
             Disruption::Delegation { host, sol } => {
                 client.send_instructions(world, self.plan.healthy_host(), &delegation::delegate(world, host, sol));
@@ -208,7 +204,6 @@ impl<'a> EpisodeRunner<'a> {
                 self.free_location += 1;
                 world.undo(&FaultCommand::Act(host, Act::Kill));
             }
-            Disruption::Overload { host } => world.slow_down(host, 1),
             Disruption::Dawdle { host, .. } => world.hosts[host].cpu.dawdling = Duration::ZERO,
             Disruption::DoubleVotes { host } => {
                 self.double_voter = None;

@@ -156,7 +156,9 @@ impl World {
         }
 
         let base = workers::draw_duration(&done, &self.config, &mut self.rng);
-        let duration = self.hosts[host].cpu.time(&done, base);
+        let cpu = &mut self.hosts[host].cpu;
+        let time = cpu.time(&done, base);
+        let duration = cpu.with_overload(self.engine.now(), time);
         self.deliver(host, duration, Input::Done(done));
     }
 

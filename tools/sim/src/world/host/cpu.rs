@@ -6,7 +6,7 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, num::NonZeroU64, time::Duration};
 use sundog_node::Done;
 use sundog_runtime::Bank;
-use sundog_types::{Pubkey, vote::is_simple_vote};
+use sundog_types::{Now, Pubkey, vote::is_simple_vote};
 
 const NANOSECONDS_PER_UNIT: u64 = 12;
 /// Verifying and compiling a program, which a process does when it first calls it.
@@ -14,10 +14,14 @@ const NANOSECONDS_PER_PROGRAM_BYTE: u64 = 250;
 
 /// A follower verifies several entries at once.
 const VERIFY_SPEEDUP: u32 = 2;
+/// How many times as long the jobs of an overloaded host take.
+const OVERLOAD_FACTOR: u32 = 1_000;
 
 pub(crate) struct Cpu {
     /// How many times as long as usual every job takes.
     pub(crate) slowdown: u32,
+    /// Until when the worker pool is overloaded. PoH has a thread of its own, and keeps its speed.
+    pub(crate) overloaded_until: Now,
     /// How long one hash takes at full speed. A simulated tick has only a few, so each stands for many real ones.
     hash: Duration,
     /// How much longer each batch of this host's own blocks takes, for a leader that is slow on purpose.
@@ -31,6 +35,7 @@ impl Cpu {
         let hash = slot_hashing / (HASHES_PER_TICK * TICKS_PER_SLOT);
         Self {
             slowdown: 1,
+            overloaded_until: Now::default(),
             hash,
             dawdling: Duration::ZERO,
             loaded: BTreeSet::new(),
@@ -77,6 +82,12 @@ impl Cpu {
             _ => {}
         }
         time * self.slowdown
+    }
+
+    /// How long a job that starts now takes under overload. Whatever is left when the overload ends runs at full speed.
+    pub(crate) fn with_overload(&self, now: Now, time: Duration) -> Duration {
+        let done_under_overload = time.min(self.overloaded_until.since(now) / OVERLOAD_FACTOR);
+        done_under_overload * OVERLOAD_FACTOR + (time - done_under_overload)
     }
 
     fn run(&mut self, bank: &Bank, transaction: &VersionedTransaction, units: u64) -> Duration {

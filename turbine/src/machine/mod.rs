@@ -123,6 +123,12 @@ impl Turbine {
         self.window.is_mixed(slot)
     }
 
+    /// Whether a slot holds FEC sets that do not chain, as when they come from two versions of a duplicate block.
+    #[must_use]
+    pub fn has_broken_chain(&self, slot: Slot) -> bool {
+        self.window.block(slot).is_some_and(|block| block.has_broken_chain())
+    }
+
     /// The parent of a slot, as its shreds name it. Known while the slot is above the root.
     #[must_use]
     pub fn parent(&self, slot: Slot) -> Option<Slot> {

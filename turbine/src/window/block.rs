@@ -84,6 +84,11 @@ impl Block {
         self.sets.get(&index)
     }
 
+    /// Whether one of its FEC sets does not chain to the set before it.
+    pub(crate) fn has_broken_chain(&self) -> bool {
+        self.sets.values().any(|set| set.breaks_chain(&self.sets))
+    }
+
     /// Whether a shred would tell us nothing new. This reads only its headers.
     pub(crate) fn has_seen(&self, shred: View<'_>) -> bool {
         let index = shred.fec_set_index();

@@ -213,6 +213,11 @@ impl FecSetState {
         }
     }
 
+    /// Whether this set does not chain to a neighbor among its block's `sets`.
+    pub(super) fn breaks_chain(&self, sets: &BTreeMap<FecSetIndex, Self>) -> bool {
+        chain_conflict(sets, &self.witness).is_some()
+    }
+
     pub(super) fn held_bytes(&self) -> usize {
         let table = if self.is_buffered() { TABLE_BYTES } else { 0 };
         RELEASED_BYTES + table + self.shreds().map(|shred| shred.payload().len()).sum::<usize>()

@@ -184,9 +184,11 @@ fn a_broken_chain_between_neighbouring_sets_is_reported_in_both_orders() {
             [&ours[0], &other[1]]
         };
         for set in order {
+            assert!(!world.nodes[1].turbine.has_broken_chain(slot));
             give(&mut world, &set.data);
         }
         check_reports(&world, slot, &[(DuplicateReason::ChainedRoot, None)]);
+        assert!(world.nodes[1].turbine.has_broken_chain(slot));
         assert!(
             world.nodes[1].complete.contains_key(&slot),
             "it stays this node's own observation"

@@ -86,7 +86,15 @@ impl ChainView<'_> {
     /// The Merkle root of a block's last FEC set. The replayed block comes first: Turbine may have assembled another
     /// version since.
     pub(super) fn last_merkle_root(&self, slot: Slot) -> Option<Hash> {
+        if self.is_dead_mixture(slot) {
+            return None;
+        }
         self.forks.block_id(slot).or_else(|| self.turbine.block_id(slot))
+    }
+
+    /// Whether a dead block has FEC sets of two versions. It may end with the cluster's block id without being that block.
+    pub(super) fn is_dead_mixture(&self, slot: Slot) -> bool {
+        self.forks.is_dead(slot) && self.turbine.has_broken_chain(slot)
     }
 
     /// The frozen block of a slot. The genesis block has no id, nor has a root that came without one.

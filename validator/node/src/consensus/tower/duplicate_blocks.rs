@@ -64,7 +64,7 @@ impl SlotStates for LocalState<'_> {
             block_id,
             parent,
             is_dead: forks.is_dead(slot),
-            is_mixed: turbine.is_mixed(slot),
+            is_mixed: turbine.is_mixed(slot) || self.chain.is_dead_mixture(slot),
         }
     }
 }

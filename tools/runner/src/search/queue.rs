@@ -14,7 +14,7 @@ enum Round {
     Related,
     /// No site has had this kind of fault yet.
     FirstOfKind,
-    /// Another site has had this kind of fault.
+    /// This kind of fault has been tried before, or it is a minor pair of faults.
     Repeat,
     /// The same fault has given the same result several times in the same library code.
     Predictable,

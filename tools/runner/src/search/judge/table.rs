@@ -12,7 +12,7 @@ pub(super) enum Claim {
     Success,
     /// It threw or returned an error, or its result no longer states success.
     Failure,
-    /// It reported an error that leaves the outcome open, and the caller has the signature to check.
+    /// Its error leaves the outcome open or is a dependency's, and the caller has the signature to check.
     InDoubt,
     /// Only a person can tell what its result or error means.
     Ambiguous,

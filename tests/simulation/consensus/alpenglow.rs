@@ -10,7 +10,7 @@ use sundog_scenario::{Period, Scenario};
 use sundog_sim::{Setup, SimStage, World, WorldConfig, votor};
 use sundog_types::{
     Hash, Pubkey, Slot,
-    alpenglow::{BlockRef, Message, Scheme, Signature, Vote},
+    alpenglow::{BlockRef, Certificate, Claim, Message, Scheme, Signature, Signers, Vote},
     consensus_report::Outcome,
     payments,
     transaction::encode_transaction,
@@ -60,7 +60,11 @@ fn paths(world: &mut World) -> BTreeSet<&'static str> {
 }
 
 fn dropped(world: &World, why: &str) -> u64 {
-    view(world, 0)
+    dropped_at(world, 0, why)
+}
+
+fn dropped_at(world: &World, host: usize, why: &str) -> u64 {
+    view(world, host)
         .counters
         .ballots_dropped
         .get(why)
@@ -187,6 +191,40 @@ fn a_flood_of_forged_votes_fills_only_its_senders_queue_and_gets_it_banned() {
     assert_eq!(paths(&mut world), ["fast"].into());
     let counts = ["queue_full", "bad_signature", "banned", "unstaked", "malformed"].map(|why| dropped(&world, why));
     assert!(counts[0] > 100 && counts.iter().all(|count| *count > 0), "{counts:?}");
+}
+
+#[test]
+fn only_a_temporary_node_verifies_certificates_of_unknown_peers_and_only_of_a_few() {
+    let mut world = usual(7);
+    world.kill(2);
+    world.hosts[2].is_voter = false;
+    world.start(2);
+    paths(&mut world);
+
+    let slot = root(&world, 0).saturating_add(20);
+    let forged = Certificate {
+        claim: Claim::Skip(slot),
+        signature: Signature([1; 192]),
+        signers: Signers::new(vec![0, 1, 2], vec![]),
+    };
+    let bytes = bytes::Bytes::from(Message::Certificate(forged).encode(bank(&world).shred_version_at(slot)));
+    for peer in 1..=20 {
+        for host in [0, 2] {
+            let from = Pubkey::from([peer; 32]);
+            world.deliver(
+                host,
+                Duration::ZERO,
+                Input::Vote {
+                    from,
+                    bytes: bytes.clone(),
+                },
+            );
+        }
+    }
+    paths(&mut world);
+
+    let counts = |host| ["bad_signature", "unstaked"].map(|why| dropped_at(&world, host, why));
+    assert_eq!([counts(0), counts(2)], [[0, 20], [5, 15]]);
 }
 
 #[test]

@@ -58,8 +58,6 @@ pub(crate) struct BlockFetcher {
     pub(super) invalid: Option<Slot>,
     /// The lowest block above the root whose footer disagrees with replay on the bank hash.
     pub(super) mismatch: Option<Slot>,
-    /// A slot in which an unknown peer claims that there is a block. Only its leader's shreds can prove that.
-    pub(super) hint: Option<Slot>,
     /// What ordinary repair was last asked for.
     repairing: BTreeSet<Slot>,
     /// When to search for missing blocks next.
@@ -76,7 +74,6 @@ impl BlockFetcher {
             missing: None,
             invalid: None,
             mismatch: None,
-            hint: None,
             repairing: BTreeSet::new(),
             due: None,
         }
@@ -222,13 +219,12 @@ impl BlockFetcher {
             out.turbine(Turbine::Fetch(block));
         }
 
-        // Ordinary repair gets the missing block's slot, the slots that others have notarized, and the hint.
+        // Ordinary repair gets the missing block's slot, and the slots that others have notarized.
         let missing_slot = self.missing.map(|(block, _)| block.slot);
         let notarized = votes.latest.values().copied();
         let slots = missing_slot
             .into_iter()
             .chain(notarized)
-            .chain(self.hint)
             .filter(|slot| chain.forks.lacks(*slot) && chain.leaders.leader(*slot).is_some())
             .collect_set();
         if slots != self.repairing {

@@ -404,13 +404,7 @@ impl Alpenglow {
     }
 
     fn receive(&mut self, from: Pubkey, bytes: &[u8], chain: &ChainView<'_>) -> Result<(), DropReason> {
-        let message = Message::decode(bytes, chain.config.shred_version).or(Err(DropReason::Malformed))?;
-        if let Err(reason) = self.transport.admit(from, &message, &self.votor, chain) {
-            self.look_for_successor(&message, chain);
-            return Err(reason);
-        }
-
-        self.blocks.hint = None;
+        let message = self.transport.decode(from, bytes, &self.votor, chain)?;
         if let Message::Vote(vote, _) = message {
             self.note_vote(from, vote, chain);
         }

@@ -7,7 +7,7 @@ use super::Alpenglow;
 use crate::consensus::{chain_view::ChainView, ports::Out};
 use std::sync::Arc;
 use sundog_runtime::Bank;
-use sundog_types::alpenglow::{Message, Rank, Ranks};
+use sundog_types::alpenglow::{Rank, Ranks};
 use sundog_votor::{EpochRanks, Input};
 
 impl Alpenglow {
@@ -30,22 +30,6 @@ impl Alpenglow {
                 slot_time: epoch.slot_time,
             };
             self.feed(chain.now, Input::Epoch(epoch), out);
-        }
-    }
-
-    /// Repairs the block that an unknown peer's certificate names, while no known validator has been heard.
-    ///
-    /// If the only validator has changed its identity, the temporary node must replay that change before it accepts the
-    /// validator's messages. Turbine brings it nothing, because it is the scheduled leader itself.
-    pub(super) fn look_for_successor(&mut self, message: &Message, chain: &ChainView<'_>) {
-        if chain.config.voter.is_some() || self.transport.has_heard_a_validator() {
-            return;
-        }
-        if let Message::Certificate(certificate) = message
-            && let Some(block) = certificate.claim.block()
-        {
-            self.blocks.hint = Some(block.slot);
-            self.blocks.wake(chain.now);
         }
     }
 

@@ -20,6 +20,8 @@ use sundog_votor::{Input, Refusal, Votor};
 /// The most messages of one peer that wait for verification. Further ones are dropped, and arrive again
 /// when the peer repeats them.
 const WAITING_PER_PEER_MAX: usize = 64;
+/// How many more senders than validators there may be. Further ones are refused until the list of peers changes.
+const UNRANKED_MAX: usize = 4;
 /// A peer that sends an invalid signature is ignored for this long, as in Agave.
 const BAN_DURATION: Duration = Duration::from_secs(10);
 /// The most unstaked peers that get every message. The others learn of finality from block footers.
@@ -71,7 +73,7 @@ struct Recipient {
 
 #[derive(Default)]
 pub(super) struct Transport {
-    /// Only validators with a rank, so an epoch has at most 2,000.
+    /// The validators with a rank, of which an epoch has at most 2,000, and a few that may be their successors.
     senders: BTreeMap<Pubkey, Sender>,
     /// Whether the waiting messages need another look: one has arrived, or our own vote has been counted.
     has_waiting: bool,
@@ -87,16 +89,18 @@ impl Transport {
         self.senders.get(node).map(|sender| sender.heard_at)
     }
 
-    /// Refuses a message unless its sender is a validator that is not banned.
-    pub(super) fn admit(
+    /// Decodes a datagram, if its sender is admitted and not banned.
+    pub(super) fn decode(
         &mut self,
         from: Pubkey,
-        message: &Message,
+        bytes: &[u8],
         votor: &Votor,
         chain: &ChainView<'_>,
-    ) -> Result<(), DropReason> {
-        let is_ranked = nearest_ranks(votor, message.slot(), chain).is_some_and(|ranks| ranks.of_node(&from).is_some());
-        if !is_ranked || from == chain.config.identity {
+    ) -> Result<Message, DropReason> {
+        let message = Message::decode(bytes, chain.config.shred_version).or(Err(DropReason::Malformed))?;
+        let ranks = nearest_ranks(votor, message.slot(), chain).ok_or(DropReason::Unstaked)?;
+        let is_admitted = ranks.of_node(&from).is_some() || self.may_be_successor(&from, &message, ranks, chain);
+        if !is_admitted || from == chain.config.identity {
             return Err(DropReason::Unstaked);
         }
 
@@ -105,11 +109,17 @@ impl Transport {
             return Err(DropReason::Banned);
         }
         sender.heard_at = chain.now;
-        Ok(())
+        Ok(message)
     }
 
-    pub(super) fn has_heard_a_validator(&self) -> bool {
-        !self.senders.is_empty()
+    /// Whether to verify a certificate from a peer without a rank, as the temporary node of a key rotation must.
+    ///
+    /// That node learns the new identity from a block. If there is no other validator, only the new identity can tell it
+    /// of that block. A certificate proves itself, whoever sends it.
+    fn may_be_successor(&self, from: &Pubkey, message: &Message, ranks: &Ranks, chain: &ChainView<'_>) -> bool {
+        let is_temporary = chain.config.voter.is_none() && ranks.of_node(&chain.config.identity).is_some();
+        let has_room = self.senders.contains_key(from) || self.senders.len() < ranks.members().len() + UNRANKED_MAX;
+        is_temporary && has_room && matches!(message, Message::Certificate(_))
     }
 
     pub(super) fn enqueue(

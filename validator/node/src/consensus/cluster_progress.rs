@@ -15,9 +15,12 @@ pub(crate) fn estimate_cluster_slot(votes: &ClusterVotes, others_reached: Slot, 
     let quorum = chain.forks.root_bank().consensus().quorum();
     let voted = votes.reached_by(quorum, chain.forks);
     let replayed = highest_shared_block(votes, chain);
+
+    // A node that is far behind may not know who votes, since identities and stakes change. A certificate still verifies.
+    let reached = others_reached.max(votes.finalized);
     ClusterSlot {
         voted,
-        unreplayed_slots: others_reached.get().saturating_sub(replayed.get()),
+        unreplayed_slots: reached.get().saturating_sub(replayed.get()),
     }
 }
 
@@ -76,6 +79,15 @@ mod tests {
         let mut fixture = Fixture::new(&[1_000, 600, 400]);
         assert_eq!(reached(&mut fixture, &[(0, 8), (0, 79), (0, 79)]), 8);
         assert_eq!(reached(&mut fixture, &[(0, 78)]), 78);
+    }
+
+    #[test]
+    fn a_finalization_certificate_shows_that_a_node_is_behind_without_any_votes() {
+        let fixture = Fixture::alpenglow(&[1_000, 600, 400]);
+        let mut votes = ClusterVotes::default();
+        votes.finalized = Slot::new(167);
+        let estimate = estimate_cluster_slot(&votes, Slot::ZERO, &fixture.chain());
+        assert_eq!(estimate.slots_behind(Slot::ZERO), 167);
     }
 
     #[test]

@@ -58,6 +58,8 @@ pub(crate) struct ClusterVotes {
     pub(crate) latest: BTreeMap<Pubkey, Slot>,
     /// The highest slot that the votes show to exist.
     pub(crate) highest_seen: Slot,
+    /// Under Alpenglow, the highest slot with a finalization certificate, whether or not this node has its block.
+    pub(super) finalized: Slot,
     /// Under Alpenglow, when a peer last sent a vote or a certificate, even one that was of no use.
     pub(super) last_message: Option<Now>,
     /// The highest slot of each staked vote account's votes of any kind, until `first_voted` is known.

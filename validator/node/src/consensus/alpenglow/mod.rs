@@ -284,6 +284,7 @@ impl Alpenglow {
                 out.counters().finalized_slow += u64::from(!fast);
                 out.event(Event::Certified { block, fast });
                 self.finalized_at = chain.now;
+                self.votes.finalized = self.votes.finalized.max(block.slot);
                 self.blocks.add_finalized(block);
                 self.blocks.root_newest_finalized(chain, out);
             }

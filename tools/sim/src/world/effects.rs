@@ -122,6 +122,7 @@ impl Play for World {
                 }
                 Effect::Publish(view) => {
                     self.resolve_entrypoints(host, &view.peers);
+                    self.hosts[host].disk.meet(&view.peers);
                     self.hosts[host].observed.view = Some(view);
                 }
                 Effect::Event(event) => {

@@ -5,11 +5,16 @@
 use crate::world::event::Event;
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
-use std::{collections::BTreeSet, ops::Range, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    ops::Range,
+    time::Duration,
+};
 use sundog_gossip::KnownPeer;
 use sundog_ledger::{FrozenBlock, Ledger};
-use sundog_node::{GossipSettings, View};
-use sundog_types::{Now, store::Batch};
+use sundog_node::GossipSettings;
+use sundog_types::{Now, Pubkey, peer::Peer, store::Batch};
 
 /// How long a flush takes on a healthy disk, in microseconds.
 const FLUSH_US: Range<u64> = 1_000..4_000;
@@ -26,6 +31,8 @@ pub(crate) struct Disk {
     started_at_us: u64,
     /// The staked peers of the node's earlier runs.
     known_peers: BTreeSet<KnownPeer>,
+    /// The last gossip address of each staked peer of this run.
+    met: BTreeMap<Pubkey, SocketAddr>,
 }
 
 pub(crate) enum WriteOutcome {
@@ -56,18 +63,20 @@ impl Disk {
         self.busy_until = Now::default();
     }
 
+    /// Notes where the staked peers are. As in a real node's file, a peer stays after it has left gossip.
+    pub(crate) fn meet(&mut self, peers: &[Peer]) {
+        for peer in peers.iter().filter(|peer| peer.stake > 0) {
+            if let Some(gossip) = peer.addresses.gossip {
+                self.met.insert(peer.identity, gossip);
+            }
+        }
+    }
+
     /// Saves a new start time and the staked peers of the previous run. Returns what gossip starts from.
-    pub(super) fn prepare_gossip_start(&mut self, last_view: Option<&View>, now: Now) -> GossipSettings {
+    pub(super) fn prepare_gossip_start(&mut self, now: Now) -> GossipSettings {
         self.started_at_us = GossipSettings::outset_after(self.started_at_us, now.unix_ms);
-        for peer in last_view
-            .iter()
-            .flat_map(|view| view.peers.iter())
-            .filter(|peer| peer.stake > 0)
-        {
-            self.known_peers.extend(peer.addresses.gossip.map(|gossip| KnownPeer {
-                identity: peer.identity,
-                gossip,
-            }));
+        for (identity, gossip) in std::mem::take(&mut self.met) {
+            self.known_peers.insert(KnownPeer { identity, gossip });
         }
 
         let known = self.known_peers.iter().copied().collect();

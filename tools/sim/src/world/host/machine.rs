@@ -63,9 +63,7 @@ impl Host {
             entrypoints: Vec::new(),
             allow_private: true,
             fanout: None,
-            gossip: self
-                .disk
-                .prepare_gossip_start(self.observed.view.as_deref(), self.faults.clock.read(now)),
+            gossip: self.disk.prepare_gossip_start(self.faults.clock.read(now)),
             sync: SyncBounds::default(),
             retention: Retention {
                 slots: self.process.setup.ledger_slots.unwrap_or(usual.slots),

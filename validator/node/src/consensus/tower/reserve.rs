@@ -4,6 +4,7 @@
 //! there would be none left. So near the end of the schedule, a leader stays within a few blocks of a supermajority.
 
 use crate::consensus::{chain_view::ChainView, cluster_votes::ClusterVotes};
+use sundog_tower::Lockout;
 use sundog_types::{
     Pubkey, Slot, StakeThreshold,
     bounded::{BoundedMap, Evict},
@@ -81,8 +82,32 @@ fn is_tied(tip: Slot, mut voters: Vec<(Slot, u64)>, total: u64, chain: &ChainVie
         return false;
     };
 
-    let is_too_small = |side: &[(Slot, u64)]| stake_of(side) as f64 / total as f64 <= sundog_tower::switch::THRESHOLD;
-    is_too_small(&ours) && is_too_small(&theirs) && theirs.iter().all(|(vote, _)| is_on(rival, *vote))
+    let is_too_small = |stake: u128| stake as f64 / total as f64 <= sundog_tower::switch::THRESHOLD;
+    let has_two_small_sides = is_too_small(stake_of(&ours))
+        && is_too_small(stake_of(&theirs))
+        && theirs.iter().all(|(vote, _)| is_on(rival, *vote));
+
+    // The lockouts of an absent validator still count toward the other side's switch proof.
+    has_two_small_sides && is_too_small(stake_locked_out(tip, rival, chain))
+}
+
+/// The stake that the votes landed on the fork of `tip` keep from voting for `rival`.
+fn stake_locked_out(tip: Slot, rival: Slot, chain: &ChainView<'_>) -> u128 {
+    let Some(block) = chain.forks.get(tip) else { return 0 };
+    let stakes = block.bank.current_epoch_stakes();
+
+    let mut locked_out = 0;
+    for account in block.bank.vote_accounts() {
+        let excludes_rival = |&(slot, confirmations): &(u64, u32)| {
+            let slot = Slot::new(slot);
+            let is_off_rival = slot > chain.root && chain.forks.ancestor_not_above(rival, slot) != Some(slot);
+            is_off_rival && Lockout { slot, confirmations }.binds_at(rival)
+        };
+        if account.lockouts.iter().any(excludes_rival) {
+            locked_out += u128::from(stakes.of_vote_account(&account.pubkey));
+        }
+    }
+    locked_out
 }
 
 fn stake_of(voters: &[(Slot, u64)]) -> u128 {

@@ -3,7 +3,7 @@
 //! A node that confirms nothing is either cut off, or part of a cluster that has halted. The stake that it hears from in
 //! gossip tells the two apart: the cluster has halted only if the rest is no quorum.
 
-use crate::{cluster_slot::ClusterSlot, replay::slots::Slots};
+use crate::{cluster_slot::ClusterSlot, config::Config, replay::slots::Slots};
 use std::time::Duration;
 use sundog_types::{ConsensusKind, Now, Pubkey, Slot, health::Readiness, peer::Peer};
 
@@ -27,7 +27,10 @@ pub(crate) struct Reach {
 
 impl Reach {
     /// `peers` are sorted by identity.
-    pub(crate) fn new(now: Now, identity: Pubkey, peers: &[Peer], forks: &Slots) -> Self {
+    pub(crate) fn new(now: Now, config: &Config, peers: &[Peer], forks: &Slots) -> Self {
+        let identity = config.identity;
+        // The temporary node of a key rotation has the old identity, but that stake votes elsewhere.
+        let is_temporary = config.leads_without_vote && config.voter.is_none();
         let is_online = |peer: &Peer| peer.identity != identity && now.since(peer.last_seen) <= HEARD_WITHIN;
         let is_heard = |node: &Pubkey| {
             peers
@@ -49,7 +52,7 @@ impl Reach {
                 validator.node,
                 newest.validator_identity(account).unwrap_or(validator.node),
             ];
-            if nodes.contains(&identity) {
+            if nodes.contains(&identity) && !is_temporary {
                 reach.own_stake += u128::from(validator.stake);
             } else if nodes.iter().any(is_heard) {
                 reach.peer_stake += u128::from(validator.stake);
@@ -102,6 +105,8 @@ pub(crate) struct ReadinessTracker {
     last: Observation,
     /// When the node last confirmed a new block. Blocks from its own ledger do not count, however recent they are.
     confirmed_at: Option<Now>,
+    /// When the votes of a quorum last advanced.
+    voted_at: Option<Now>,
     /// When the node or the cluster's votes last advanced. `None` until the node has met the cluster.
     progressed_at: Option<Now>,
     /// When the node was last cut off.
@@ -121,6 +126,11 @@ impl ReadinessTracker {
     pub(crate) fn observe(&mut self, now: Now, seen: Observation) {
         let last = std::mem::replace(&mut self.last, seen);
 
+        let has_new_votes = seen.cluster_slot.voted > last.cluster_slot.voted;
+        if has_new_votes {
+            self.voted_at = Some(now);
+        }
+
         if self.progressed_at.is_some() {
             let has_confirmed = seen.confirmed > last.confirmed;
             if has_confirmed {
@@ -128,7 +138,7 @@ impl ReadinessTracker {
             }
 
             // Peers that have just returned need time to confirm a block again.
-            if has_confirmed || seen.cluster_slot.voted > last.cluster_slot.voted || last.reach.is_isolated() {
+            if has_confirmed || has_new_votes || last.reach.is_isolated() {
                 self.progressed_at = Some(now);
             }
         } else if !seen.is_replaying_ledger && !seen.reach.is_isolated() {
@@ -150,8 +160,9 @@ impl ReadinessTracker {
             return Readiness::Starting;
         }
 
-        // Blocks and votes may still arrive while gossip does not.
-        let is_confirming = self.confirmed_at.is_some_and(|at| now.since(at) <= HEARD_WITHIN);
+        // Blocks and votes may still arrive while gossip does not. Confirming a backlog of old blocks does not show that.
+        let is_recent = |at: Option<Now>| at.is_some_and(|at| now.since(at) <= HEARD_WITHIN);
+        let is_confirming = is_recent(self.confirmed_at) && is_recent(self.voted_at);
         if seen.reach.is_isolated() && !is_confirming {
             self.confirmed_at = None;
             self.cut_off_at = Some(now);
@@ -271,6 +282,16 @@ mod tests {
             ..caught_up_at(second.min(5))
         };
         assert_eq!(changes(at), "0 starting, 1 following, 22 behind");
+    }
+
+    #[test]
+    fn confirming_a_backlog_does_not_hide_that_a_node_is_cut_off() {
+        let at = |second| Observation {
+            reach: reach(25, if second < 10 { 75 } else { 0 }),
+            cluster_slot: voted(30),
+            ..caught_up_at(second / 2)
+        };
+        assert_eq!(changes(at), "0 starting, 2 following, 16 cut-off");
     }
 
     #[test]

@@ -46,7 +46,7 @@ impl Node {
         self.publisher.others_reached = reached_by_others(self.consensus.votes(), chain_view!(self));
 
         let forks = self.replayer.forks();
-        let mut reach = Reach::new(self.now, self.config.identity, &self.cluster.peers, forks);
+        let mut reach = Reach::new(self.now, &self.config, &self.cluster.peers, forks);
         if !self.consensus.hears_votes(self.now, HEARD_WITHIN) && self.cluster.wait.is_none() {
             reach = reach.without_peer_stake();
         }

@@ -1,8 +1,10 @@
 //! Checks that no node reports itself ready while it is far behind the cluster (tools/sim/README.md, "The stress search").
 
 use crate::World;
+use solana_signer::Signer as _;
 use std::{collections::BTreeMap, time::Duration};
-use sundog_types::Now;
+use sundog_node::View;
+use sundog_types::{Now, health::Readiness};
 
 /// Twice a node's health distance. The estimate of the cluster's slot trails it by a few leader windows.
 const BEHIND_SLOTS: u64 = 64;
@@ -31,7 +33,8 @@ impl ReadinessWatch {
             let is_running = host.is_up() && host.faults.pause.is_none();
             let is_behind = is_running && behind > BEHIND_SLOTS;
             self.has_admitted |= is_behind && !view.readiness.is_ready();
-            if !is_behind || !view.readiness.is_ready() {
+            let is_excused = !host.leads_without_vote && mistakes_rotation_for_halt(view, world);
+            if !is_behind || !view.readiness.is_ready() || is_excused {
                 self.wrong_since.remove(&index);
                 continue;
             }
@@ -46,4 +49,14 @@ impl ReadinessWatch {
             }
         }
     }
+}
+
+/// Whether a node reports a halt after it has missed a key rotation. It takes the temporary node for the validator, so
+/// it sees exactly what it would if that validator had stopped voting and the cluster had halted.
+fn mistakes_rotation_for_halt(view: &View, world: &World) -> bool {
+    let has_missed_rotation = world.hosts.iter().any(|host| {
+        let named = view.processed.validator_identity(&host.vote.pubkey());
+        named.is_some_and(|named| named != host.identity.pubkey())
+    });
+    has_missed_rotation && matches!(view.readiness, Readiness::Halted { .. })
 }

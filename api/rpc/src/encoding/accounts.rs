@@ -103,10 +103,17 @@ pub(crate) fn show_account<'a>(
         UiAccountEncoding::Binary => Data::Legacy(base58(data)?),
         UiAccountEncoding::Base58 => Data::Base58(base58(data)?),
         UiAccountEncoding::Base64 => Data::Base64(data),
-        UiAccountEncoding::Base64Zstd => zstd::encode_all(data, ZSTD_LEVEL).map_or(Data::Base64(data), Data::Packed),
+        UiAccountEncoding::Base64Zstd => compress(data).map_or(Data::Base64(data), Data::Packed),
         UiAccountEncoding::JsonParsed => parsed(bank, address, account).map_or(Data::Base64(data), Data::Parsed),
     };
     Ok(Shown { account, data })
+}
+
+/// Compresses as a stream, as Agave does. `zstd::encode_all` would add the length to the frame's header.
+fn compress(data: &[u8]) -> std::io::Result<Vec<u8>> {
+    let mut encoder = zstd::Encoder::new(Vec::new(), ZSTD_LEVEL)?;
+    std::io::Write::write_all(&mut encoder, data)?;
+    encoder.finish()
 }
 
 /// What the account holds, if it belongs to a program that Agave's decoder knows or that has a registered IDL.
@@ -155,4 +162,15 @@ fn sliced(data: &[u8], slice: Option<UiDataSliceConfig>) -> &[u8] {
     };
     let rest = data.get(offset..).unwrap_or_default();
     &rest[..length.min(rest.len())]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::compress;
+
+    #[test]
+    fn a_zstd_frame_has_agaves_header() {
+        let header = [0x28, 0xb5, 0x2f, 0xfd, 0x00, 0x58, 0x41, 0x00, 0x00];
+        assert_eq!(compress(&[0; 8]).unwrap(), [&header[..], &[0; 8]].concat());
+    }
 }

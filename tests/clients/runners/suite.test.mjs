@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 
@@ -21,8 +21,11 @@ test('jest runs a localnet in each worker, and exits by itself', async () => {
 });
 
 test('vitest runs a localnet in each worker, and exits by itself', async () => {
-  const { stdout, stderr } = await run('vitest', 'run', '--dir=vitest', '--maxWorkers=2', '--reporter=json');
-  assert.equal(JSON.parse(stdout).numPassedTests, 2, stderr);
+  const report = 'node_modules/.vitest-report.json';
+  rmSync(report, { force: true });
+  const flags = ['--dir=vitest', '--maxWorkers=2', '--reporter=json', `--outputFile=${report}`];
+  const { stderr } = await run('vitest', 'run', ...flags);
+  assert.equal(JSON.parse(readFileSync(report, 'utf8')).numPassedTests, 2, stderr);
   assert.doesNotMatch(stderr, /failed to exit|did not exit|close timed out/);
 });
 

@@ -166,8 +166,14 @@ impl SlowBlockWait {
         if has_recent_heartbeat(slot, chain) {
             return left;
         }
-        let spent_on_slot = self.spent.get(&slot).copied().unwrap_or_default();
-        left.min(self.silence_max(chain.now, slot_time).saturating_sub(spent_on_slot))
+
+        // A leader that was slow to replay its parent begins late. Its first shred ends the silence, and its first
+        // heartbeat is still to come.
+        let mut silent_for = self.spent.get(&slot).copied().unwrap_or_default();
+        if let Some(Block::Replaying(block)) = chain.forks.block(slot) {
+            silent_for = silent_for.min(chain.now.since(block.first_seen));
+        }
+        left.min(self.silence_max(chain.now, slot_time).saturating_sub(silent_for))
     }
 
     /// Charges a wait to a slot, and returns how much of it is granted.

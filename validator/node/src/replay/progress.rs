@@ -72,7 +72,7 @@ pub(crate) struct Replaying {
     pub(super) batches: Vec<Bytes>,
     pub(super) has_last_batch: bool,
     pub(super) stage: Stage,
-    pub(super) first_seen: Now,
+    pub(crate) first_seen: Now,
     /// The node's running time when the block's last job began.
     pub(super) job_started: Duration,
     pub(super) arrival: Option<Arrival>,

@@ -1,6 +1,6 @@
 //! The machine: routes each transaction from verification to our own blocks, to other leaders, or to both.
 
-use crate::bundles::{self, Bundles};
+use crate::bundles::{Bundles, Message, Submission};
 use crate::forwarding::{Forwarding, Port};
 use crate::pace::{self, Pace};
 use crate::retry_pool::{RETRIES_PER_CALL_MAX, RetryPool};
@@ -209,16 +209,8 @@ impl Gulfstream {
         self.transactions.is_block_full = true;
     }
 
-    /// Handles a packet from the network, which is a bundle message or a transaction.
+    /// Handles a transaction from the network.
     fn on_packet(&mut self, now: Now, source: Source, packet: Bytes) {
-        if bundles::is_message(&packet) {
-            self.trail.mark_bundle(&packet, &Step::Received(source));
-            if let Err(why) = self.admit_bundle_message(now, source, &packet) {
-                self.count_dropped(None, why);
-            }
-            return;
-        }
-
         let signature = Origin::Network(source).traced_signature(&packet);
         self.trail.mark(signature, Step::Received(source));
         if let Err(why) = self.admit_transaction(now, source, packet) {
@@ -241,21 +233,29 @@ impl Gulfstream {
     }
 
     /// Accepts a bundle or its rejection from another node. Clients send their bundles over RPC.
-    fn admit_bundle_message(&mut self, now: Now, source: Source, packet: &Bytes) -> Result<(), DropReason> {
+    fn admit_bundle_message(&mut self, now: Now, source: Source, bytes: &Bytes) -> Result<(), DropReason> {
+        // A refused offer is traced too, and a malformed one still counts against its sender's rate limit.
+        let decoded = Message::decode(bytes);
+        if let Ok(message) = &decoded {
+            self.trail.mark_bundle(message.packets(), &Step::Received(source));
+        }
+
         let Source::Forwarded(peer) = source else {
             return Err(DropReason::Malformed);
         };
         if !self.sigverify.ingress.admit(now, source) {
             return Err(DropReason::RateLimited);
         }
-        self.bundles.on_packet(now, peer, packet, self.leaders.slot())
+        self.bundles.on_peer_message(now, peer, decoded?, self.leaders.slot())
     }
 
-    fn submit_bundle(&mut self, now: Now, packet: &Bytes, last_valid: Option<u64>) {
-        self.trail.mark_bundle(packet, &Step::Submitted);
-        if let Err(why) = self.bundles.on_submit(now, packet, last_valid) {
+    fn submit_bundle(&mut self, now: Now, submission: Submission) {
+        if let Err(why) = submission.check_limits() {
             self.count_dropped(None, why);
+            return;
         }
+        self.trail.mark_bundle(&submission.packets, &Step::Submitted);
+        self.bundles.on_submit(now, submission);
     }
 
     /// Adds a transaction from RPC to the retry pool, and queues it for verification.
@@ -284,11 +284,6 @@ impl Gulfstream {
     }
 
     fn on_verified(&mut self, now: Now, id: u64, results: Vec<Result<VerifiedTransaction, DropReason>>) {
-        if id >= bundles::FIRST_CHECK_ID {
-            self.bundles.auction.on_verified(now, id, results);
-            return;
-        }
-
         for (packet, result) in self.sigverify.queues.finish_batch(id).into_iter().zip(results) {
             let is_vote = packet.origin == Origin::Network(Source::Vote);
             self.stages
@@ -461,14 +456,18 @@ impl Machine for Gulfstream {
                 packet,
                 last_valid_block_height,
                 retries_max,
-            } => {
-                if bundles::is_message(&packet) {
-                    self.submit_bundle(now, &packet, last_valid_block_height);
-                } else {
-                    self.submit_transaction(now, packet, last_valid_block_height, retries_max);
+            } => self.submit_transaction(now, packet, last_valid_block_height, retries_max),
+            Input::Checked { id, results } => self.on_verified(now, id, results),
+
+            Input::BundleMessages { source, messages } => {
+                for bytes in &messages {
+                    if let Err(why) = self.admit_bundle_message(now, source, bytes) {
+                        self.count_dropped(None, why);
+                    }
                 }
             }
-            Input::Checked { id, results } => self.on_verified(now, id, results),
+            Input::SubmitBundle(submission) => self.submit_bundle(now, submission),
+            Input::BundleChecked { id, results } => self.bundles.auction.on_verified(now, id, results),
 
             Input::Leaders(schedule) => self.leaders.schedule = schedule,
             Input::Peers(peers) => {
@@ -656,6 +655,7 @@ mod tests {
                         assert_eq!(addr, address(number, addr.port()));
                         self.sent.push((number, addr.port(), transactions.len()));
                     }
+                    Effect::CheckBundle { .. } | Effect::SendBundleMessage { .. } => panic!("no bundle was sent"),
                 }
             }
         }

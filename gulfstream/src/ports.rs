@@ -1,5 +1,6 @@
 //! The machine's settings, inputs and effects.
 
+use crate::bundles::{Message, Submission};
 use crate::{DropReason, ForwardingPolicy, VerifiedTransaction};
 use bytes::Bytes;
 use std::net::SocketAddr;
@@ -33,6 +34,17 @@ pub enum Input {
     /// The response to [`Effect::Check`].
     Checked {
         /// The id of the batch.
+        id: u64,
+        /// One for each packet, in order.
+        results: Vec<Result<VerifiedTransaction, DropReason>>,
+    },
+    /// Encoded [`Message`]s about bundles. Only those from [`Source::Forwarded`] are accepted.
+    BundleMessages { source: Source, messages: Vec<Bytes> },
+    /// A bundle that this node's RPC accepted: it is offered to leaders until it lands, fails or expires.
+    SubmitBundle(Submission),
+    /// The response to [`Effect::CheckBundle`].
+    BundleChecked {
+        /// The id of the check.
         id: u64,
         /// One for each packet, in order.
         results: Vec<Result<VerifiedTransaction, DropReason>>,
@@ -86,6 +98,20 @@ pub enum Effect {
         addr: SocketAddr,
         /// Checked packets, as they were received.
         transactions: Vec<Bytes>,
+    },
+    /// Run [`crate::check_packets`] on a bundle's transactions, and respond with [`Input::BundleChecked`].
+    CheckBundle {
+        /// Identifies the check in the response.
+        id: u64,
+        packets: Vec<Bytes>,
+    },
+    /// Send an offer or a rejection to a Sundog node, on one QUIC stream.
+    SendBundleMessage {
+        /// The node's identity.
+        to: Pubkey,
+        /// The address of its TPU.
+        addr: SocketAddr,
+        message: Message,
     },
 }
 

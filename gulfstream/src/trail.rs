@@ -1,8 +1,8 @@
 //! A trace of what happened to each transaction on this node, to explain why one did not land. No decision depends on it.
 
-use crate::{DropReason, Source, bundles};
+use crate::{DropReason, Source};
 use bytes::Bytes;
-use sundog_types::{Pubkey, Signature, Slot};
+use sundog_types::{Pubkey, Signature, Slot, transaction::first_signature};
 
 /// The most marks that wait to be taken: one second of a flood. When full, new marks are dropped.
 pub const MARKS_MAX: usize = 65_536;
@@ -122,13 +122,14 @@ impl Trail {
         });
     }
 
-    /// Notes a step of each transaction in a bundle's message, and returns their number.
-    pub fn mark_bundle(&mut self, message: &Bytes, step: &Step) -> usize {
-        let signatures = bundles::signatures_in(message);
-        for signature in &signatures {
-            self.mark(*signature, step.clone());
+    /// Notes a step of each transaction in a bundle, and returns how many have a signature.
+    pub fn mark_bundle(&mut self, packets: &[Bytes], step: &Step) -> usize {
+        let mut count = 0;
+        for signature in packets.iter().filter_map(|packet| first_signature(packet)) {
+            self.mark(signature, step.clone());
+            count += 1;
         }
-        signatures.len()
+        count
     }
 
     /// Takes all marks.

@@ -316,12 +316,13 @@ pub(crate) fn bundles() -> Vec<Vec<u8>> {
     let packets: Vec<_> = transactions().into_iter().map(bytes::Bytes::from).collect();
     let mut samples = Vec::new();
     for count in 1..=5 {
-        let bundle = packets.iter().cycle().skip(count).take(count).cloned().collect();
-        samples.push(
-            sundog_gulfstream::bundles::Message::submission(7, 1_000, bundle)
-                .encode()
-                .to_vec(),
-        );
+        let bundle = sundog_gulfstream::bundles::Submission {
+            ticket: 7,
+            tip_lamports: 1_000,
+            packets: packets.iter().cycle().skip(count).take(count).cloned().collect(),
+            last_valid_block_height: None,
+        };
+        samples.push(bundle.to_offer().encode().to_vec());
     }
 
     let header = samples[0][..23].to_vec();

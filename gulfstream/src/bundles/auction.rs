@@ -14,8 +14,6 @@ pub(super) const WAITING_MAX: usize = 1_024;
 pub(super) const REMEMBERED_MAX: usize = 4 * WAITING_MAX;
 /// Bundles that the thread pool verifies at a time, so that votes and transactions are not held up.
 const CHECKS_MAX: usize = 4;
-/// Checks of bundles are numbered from here, which those of transactions never reach.
-pub(crate) const FIRST_CHECK_ID: u64 = 1 << 63;
 
 /// An offer with the node that sent it.
 type Origin = (Pubkey, OfferId);
@@ -80,7 +78,7 @@ impl Auction {
         Self {
             unverified: VecDeque::new(),
             verifying: BTreeMap::new(),
-            next_check_id: FIRST_CHECK_ID,
+            next_check_id: 0,
             open_bids: Vec::new(),
             closes_at: None,
             ready: Vec::new(),
@@ -163,7 +161,7 @@ impl Auction {
         let (origin, Bundle { tip_lamports, packets }) = self.unverified.pop_front()?;
         self.next_check_id += 1;
         self.verifying.insert(self.next_check_id, (origin, tip_lamports));
-        Some(Effect::Check {
+        Some(Effect::CheckBundle {
             id: self.next_check_id,
             packets,
         })

@@ -1,10 +1,12 @@
 //! Carries bundles whole from the node that accepted them to a Sundog leader (protocol/bundles.md).
 //!
 //! ```text
-//!  Submit --> Offers --- offer ---> Auction --> Check --> 50 ms of bids --> take()
-//!                ^                     |
-//!                +----- rejection -----+
+//!  SubmitBundle --> Offers --- offer ---> Auction --> CheckBundle --> 50 ms of bids --> take()
+//!                      ^                     |
+//!                      +----- rejection -----+
 //! ```
+//!
+//! Offers and rejections leave a node as `SendBundleMessage`, and enter the other as `BundleMessages`.
 //!
 //! A bundle's transactions never enter the rest of Gulf Stream, so nothing can retry, forward or execute one alone.
 
@@ -14,19 +16,16 @@ mod offers;
 mod tests;
 mod wire;
 
-pub(crate) use auction::FIRST_CHECK_ID;
 pub use auction::{Auction, Candidate};
 pub use offers::{PENDING_MAX, STATUSES_MAX, Status, Statuses};
-pub(crate) use wire::signatures_in;
-pub use wire::{Bid, MESSAGE_BYTES_MAX, Message, Rejection, TRANSACTIONS_MAX, is_message, packets_in};
+pub use wire::{Bid, MESSAGE_BYTES_MAX, Message, Rejection, Submission, TRANSACTIONS_MAX, is_message};
 
 use crate::{DropReason, Effect, leaders::UpcomingLeaders};
-use bytes::Bytes;
 use offers::Offers;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 use sundog_types::peer::CLIENT_ID;
 use sundog_types::{Effects, Now, Pubkey, Signature, Slot, compact::CompactCollect, machine::earliest, peer::Peer};
-use wire::Body;
+use wire::{Body, Bundle};
 
 /// How far an offer's last slot may be from our estimate of the current one: twice the schedule that a sender knows.
 const HORIZON_SLOTS: u64 = 64;
@@ -65,8 +64,8 @@ impl Bundles {
     }
 
     /// For fault injection: fails a submission instead of offering it, as if it had lost its auction.
-    pub fn forfeit(&mut self, submission: &Message) {
-        self.offers.finish(submission.id.ticket, Status::Forfeited);
+    pub fn forfeit(&mut self, submission: &Submission) {
+        self.offers.finish(submission.ticket, Status::Forfeited);
     }
 
     pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
@@ -78,18 +77,25 @@ impl Bundles {
             .collect_map();
     }
 
-    pub(crate) fn on_submit(&mut self, now: Now, packet: &Bytes, last_valid: Option<u64>) -> Result<(), DropReason> {
-        let message = Message::decode(packet)?;
-        let Body::Offer(bundle) = message.body else {
-            return Err(DropReason::Malformed);
-        };
-        self.offers.insert(now, message.id.ticket, bundle, last_valid);
+    pub(crate) fn on_submit(&mut self, now: Now, submission: Submission) {
+        let Submission {
+            ticket,
+            tip_lamports,
+            packets,
+            last_valid_block_height,
+        } = submission;
+        let bundle = Bundle { tip_lamports, packets };
+        self.offers.insert(now, ticket, bundle, last_valid_block_height);
         self.should_offer = true;
-        Ok(())
     }
 
-    pub(crate) fn on_packet(&mut self, now: Now, from: Pubkey, packet: &Bytes, slot: Slot) -> Result<(), DropReason> {
-        let message = Message::decode(packet)?;
+    pub(crate) fn on_peer_message(
+        &mut self,
+        now: Now,
+        from: Pubkey,
+        message: Message,
+        slot: Slot,
+    ) -> Result<(), DropReason> {
         if message.id.last_slot > slot.saturating_add(HORIZON_SLOTS) {
             return Err(DropReason::NotLeadingSoon);
         }
@@ -161,10 +167,10 @@ impl Bundles {
             // If our own auction is full, the offer is repeated like a lost one.
             let _ = self.on_message(now, to, message);
         } else if let Some(addr) = self.peers.get(&to) {
-            out.push(Effect::Forward {
+            out.push(Effect::SendBundleMessage {
                 to,
                 addr: *addr,
-                transactions: vec![message.encode()],
+                message,
             });
         }
     }

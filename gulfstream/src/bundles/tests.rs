@@ -2,10 +2,11 @@
 
 use super::auction::{AUCTION_DURATION, REMEMBERED_MAX, WAITING_MAX};
 use super::offers::{LIFETIME, RESEND_EVERY};
-use super::wire::{Bundle, OfferId};
+use super::wire::OfferId;
 use super::*;
 use crate::samples::{self, Sample};
 use crate::{Gulfstream, GulfstreamConfig, Input, Source, samples::check, signature_of};
+use bytes::Bytes;
 use proptest::{collection::vec, option, prelude::*};
 use std::time::Duration;
 use sundog_types::Machine as _;
@@ -68,9 +69,12 @@ impl TestNode {
         let mut sent = Vec::new();
         for effect in effects {
             match effect {
-                Effect::Forward { to, transactions, .. } => {
-                    sent.push((to, Message::decode(&transactions[0]).expect("a message")))
+                Effect::SendBundleMessage { to, message, .. } => sent.push((to, message)),
+                Effect::CheckBundle { id, packets } => {
+                    let results = packets.iter().map(|packet| check(packet)).collect();
+                    sent.extend(self.handle(Input::BundleChecked { id, results }));
                 }
+                Effect::Forward { .. } => panic!("a transaction travels alone"),
                 Effect::Check { id, packets } => {
                     let results = packets.iter().map(|packet| check(packet)).collect();
                     sent.extend(self.handle(Input::Checked { id, results }));
@@ -93,17 +97,16 @@ impl TestNode {
     }
 
     fn submit(&mut self, last_valid_block_height: Option<u64>) -> Vec<(Pubkey, Message)> {
-        self.handle(Input::Submit {
-            packet: offer(0).encode(),
+        self.handle(Input::SubmitBundle(Submission {
             last_valid_block_height,
-            retries_max: None,
-        })
+            ..submission(bundle().packets)
+        }))
     }
 
     fn receive(&mut self, from: Pubkey, message: &Message) -> Vec<(Pubkey, Message)> {
-        self.handle(Input::Packets {
+        self.handle(Input::BundleMessages {
             source: Source::Forwarded(from),
-            packets: vec![message.encode()],
+            messages: vec![message.encode()],
         })
     }
 
@@ -133,6 +136,15 @@ fn bundle() -> Bundle {
     Bundle {
         tip_lamports: 1_000,
         packets: packets.to_vec(),
+    }
+}
+
+fn submission(packets: Vec<Bytes>) -> Submission {
+    Submission {
+        ticket: 7,
+        tip_lamports: 1_000,
+        packets,
+        last_valid_block_height: None,
     }
 }
 
@@ -254,9 +266,9 @@ fn a_forged_transaction_or_a_vote_rejects_the_whole_bundle() {
 #[test]
 fn offers_from_clients_and_for_distant_slots_are_dropped() {
     let mut node = TestNode::new(&[ME]);
-    node.handle(Input::Packets {
+    node.handle(Input::BundleMessages {
         source: Source::Client(None),
-        packets: vec![offer(3).encode()],
+        messages: vec![offer(3).encode()],
     });
     node.receive(SUNDOG, &offer(HORIZON_SLOTS + 1));
     let dropped = &node.machine.metrics().dropped;
@@ -264,6 +276,41 @@ fn offers_from_clients_and_for_distant_slots_are_dropped() {
         (dropped[DropReason::Malformed], dropped[DropReason::NotLeadingSoon]),
         (1, 1)
     );
+}
+
+#[test]
+fn an_offer_that_arrives_as_a_transaction_is_malformed() {
+    let packet = offer(3).encode();
+    let from_rpc = Input::Submit {
+        packet: packet.clone(),
+        last_valid_block_height: None,
+        retries_max: None,
+    };
+    let from_udp = Input::Packets {
+        source: Source::Client(None),
+        packets: vec![packet],
+    };
+    for input in [from_rpc, from_udp] {
+        let mut node = TestNode::new(&[ME]);
+        node.handle(input);
+        node.wait(AUCTION_DURATION);
+        assert_eq!(node.machine.metrics().dropped[DropReason::Malformed], 1);
+        assert!(node.machine.bundles.statuses().is_empty());
+        assert!(!node.machine.bundles.auction.has_bids(Slot::ZERO));
+    }
+}
+
+#[test]
+fn a_submission_beyond_the_limits_of_an_offer_is_dropped() {
+    for (packets, why) in [
+        (Vec::new(), DropReason::Malformed),
+        (vec![Bytes::new(); TRANSACTIONS_MAX + 1], DropReason::Malformed),
+        (vec![vec![1; 1_233].into()], DropReason::TooLarge),
+    ] {
+        let mut node = TestNode::new(&[SUNDOG]);
+        assert_eq!(node.handle(Input::SubmitBundle(submission(packets))), []);
+        assert_eq!(node.machine.metrics().dropped[why], 1);
+    }
 }
 
 #[test]
@@ -302,7 +349,7 @@ fn a_full_auction_history_evicts_the_oldest_offer_and_winner() {
         auction
             .on_offer(now, (SUNDOG, id(ticket, 3)), bundle.clone())
             .expect("there is room");
-        let Some(Effect::Check { id, .. }) = auction.next_check() else {
+        let Some(Effect::CheckBundle { id, .. }) = auction.next_check() else {
             panic!("offer {ticket} counts as new")
         };
         auction.on_verified(now, id, Vec::new());
@@ -321,12 +368,12 @@ fn a_full_auction_history_evicts_the_oldest_offer_and_winner() {
 
 #[test]
 fn the_wire_form_is_as_specified_and_has_limits() {
-    let encode = |packets| Message::submission(7, 9, packets).encode();
+    let encode = |packets| submission(packets).to_offer().encode();
     let expected = [
         &b"\xffbundle"[..],
         &7_u64.to_le_bytes(),
         &[0; 9],
-        &9_u64.to_le_bytes(),
+        &1_000_u64.to_le_bytes(),
         b"\x01\x02\0tx",
     ];
     assert_eq!(encode(vec![Bytes::from("tx")]), expected.concat());

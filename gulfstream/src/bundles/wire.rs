@@ -2,8 +2,8 @@
 
 use crate::DropReason;
 use bytes::{Buf as _, BufMut as _, Bytes, TryGetError};
-use sundog_types::transaction::{V1_BYTES_MAX, first_signature, size_limit};
-use sundog_types::{Signature, Slot};
+use sundog_types::Slot;
+use sundog_types::transaction::{V1_BYTES_MAX, size_limit};
 
 /// No transaction starts like this: the first byte would be version 127.
 const MAGIC: &[u8; 7] = b"\xffbundle";
@@ -21,28 +21,11 @@ pub const MESSAGE_BYTES_MAX: usize = MAGIC.len() + 1 + 3 * 8 + 1 + TRANSACTIONS_
 /// A longer reason is truncated when it is sent.
 const REASON_BYTES_MAX: usize = 512;
 
-/// Whether a packet claims to be a [`Message`] instead of a transaction.
+/// Whether a stream on the TPU port, which messages share with transactions, claims to be a [`Message`].
 #[inline]
 #[must_use]
 pub fn is_message(packet: &[u8]) -> bool {
     packet.starts_with(MAGIC)
-}
-
-/// The transactions that a packet offers as a bundle. Any other packet has none.
-#[must_use]
-pub fn packets_in(packet: &Bytes) -> Vec<Bytes> {
-    match Message::decode(packet).map(|message| message.body) {
-        Ok(Body::Offer(bundle)) => bundle.packets,
-        _ => Vec::new(),
-    }
-}
-
-/// The first signature of each transaction that a packet offers as a bundle.
-pub(crate) fn signatures_in(packet: &Bytes) -> Vec<Signature> {
-    packets_in(packet)
-        .iter()
-        .filter_map(|packet| first_signature(packet))
-        .collect()
 }
 
 /// Identifies one attempt to land a bundle. It is unique only among one sender's offers.
@@ -71,6 +54,41 @@ pub struct Rejection {
     pub winner: Option<Bid>,
 }
 
+/// A bundle that RPC accepted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Submission {
+    /// The number that its status is reported under. It must not repeat, even after a restart.
+    pub ticket: u64,
+    /// The tip that RPC saw in its simulation.
+    pub tip_lamports: u64,
+    /// Its transactions, in order.
+    pub packets: Vec<Bytes>,
+    /// Block height after which it cannot land; `None` if that is not known.
+    pub last_valid_block_height: Option<u64>,
+}
+
+impl Submission {
+    /// Its offer, with a last slot of zero because no leader has been chosen yet.
+    #[must_use]
+    pub fn to_offer(&self) -> Message {
+        let id = OfferId {
+            ticket: self.ticket,
+            last_slot: Slot::ZERO,
+        };
+        let body = Body::Offer(Bundle {
+            tip_lamports: self.tip_lamports,
+            packets: self.packets.clone(),
+        });
+        Message { id, body }
+    }
+
+    /// Checks the limits that a leader applies when it decodes the offer.
+    pub(crate) fn check_limits(&self) -> Result<(), DropReason> {
+        check_count(self.packets.len())?;
+        self.packets.iter().try_for_each(|packet| check_size(packet))
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Bundle {
     /// The tip that the sender saw in its simulation. The leader checks it.
@@ -92,24 +110,13 @@ pub struct Message {
 }
 
 impl Message {
-    /// A bundle from RPC, to encode for [`Input::Submit`](crate::Input::Submit). Its status is reported under `ticket`,
-    /// which must not repeat, even after a restart.
+    /// The transactions that it offers. A rejection has none.
     #[must_use]
-    pub const fn submission(ticket: u64, tip_lamports: u64, packets: Vec<Bytes>) -> Self {
-        Self {
-            id: OfferId {
-                ticket,
-                last_slot: Slot::ZERO,
-            },
-            body: Body::Offer(Bundle { tip_lamports, packets }),
+    pub fn packets(&self) -> &[Bytes] {
+        match &self.body {
+            Body::Offer(bundle) => &bundle.packets,
+            Body::Rejected(_) => &[],
         }
-    }
-
-    /// The signature of the first transaction, if it holds a bundle.
-    #[must_use]
-    pub fn first_signature(&self) -> Option<Signature> {
-        let Body::Offer(bundle) = &self.body else { return None };
-        first_signature(bundle.packets.first()?)
     }
 
     /// The bytes of one QUIC stream.
@@ -179,19 +186,29 @@ impl Message {
 fn take_offer(rest: &mut Bytes) -> Result<Body, DropReason> {
     let tip_lamports = take_u64(rest)?;
     let count = usize::from(rest.try_get_u8().map_err(truncated)?);
-    if !(1..=TRANSACTIONS_MAX).contains(&count) {
-        return Err(DropReason::Malformed);
-    }
+    check_count(count)?;
 
     let mut packets = Vec::with_capacity(count);
     for _ in 0..count {
         let packet = take_field(rest)?;
-        if packet.len() > size_limit(&packet) {
-            return Err(DropReason::TooLarge);
-        }
+        check_size(&packet)?;
         packets.push(packet);
     }
     Ok(Body::Offer(Bundle { tip_lamports, packets }))
+}
+
+fn check_count(transactions: usize) -> Result<(), DropReason> {
+    if !(1..=TRANSACTIONS_MAX).contains(&transactions) {
+        return Err(DropReason::Malformed);
+    }
+    Ok(())
+}
+
+fn check_size(packet: &[u8]) -> Result<(), DropReason> {
+    if packet.len() > size_limit(packet) {
+        return Err(DropReason::TooLarge);
+    }
+    Ok(())
 }
 
 fn take_rejection(rest: &mut Bytes, winner: Option<Bid>) -> Result<Body, DropReason> {

@@ -6,7 +6,7 @@ use crate::{
 };
 use bytes::Bytes;
 use std::{net::SocketAddr, sync::Arc};
-use sundog_gulfstream::Source;
+use sundog_gulfstream::{Source, bundles::Submission};
 use sundog_ledger::FrozenBlock;
 use sundog_poh::{RecorderEffect, RecorderInput};
 use sundog_types::{Hash, Pubkey, Slot, peer::Socket, store::Batch};
@@ -33,6 +33,10 @@ pub enum Input {
         last_valid_block_height: Option<u64>,
         retries_max: Option<u64>,
     },
+    /// Offers of bundles, and rejections of ours, as they arrived on the TPU port.
+    BundleMessages { source: Source, messages: Vec<Bytes> },
+    /// A bundle submitted by RPC.
+    SubmitBundle(Submission),
     /// The result of a job.
     Done(Done),
     /// Output of the Proof of History recorder.
@@ -72,6 +76,12 @@ pub enum Effect {
         to: Pubkey,
         address: SocketAddr,
         transactions: Vec<Bytes>,
+    },
+    /// Send the offer or the rejection of a bundle to a peer's TPU. It needs QUIC, which proves who sent it.
+    SendBundleMessage {
+        to: Pubkey,
+        address: SocketAddr,
+        bytes: Bytes,
     },
     /// Dial, send or close a link of bulk sync.
     Sync(sundog_turbine::sync::Effect),

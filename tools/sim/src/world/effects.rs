@@ -14,7 +14,6 @@ use sundog_gulfstream::Source;
 use sundog_node::{Done, Effect, Input, Job};
 use sundog_turbine::{Route, Sender, backlog::Priority};
 use sundog_types::{Effects, Pubkey, peer::Peer, peer::Socket};
-use xxhash_rust::xxh3::xxh3_64;
 
 impl Play for World {
     type Machine = Host;
@@ -39,9 +38,8 @@ impl Play for World {
 
         match event {
             Event::Input(input) => {
-                // SHA-256 over every packet would take an eighth of a run.
                 self.engine
-                    .add_to_history([host as u64, xxh3_64(super::event::history_bytes(&input))], &[]);
+                    .add_to_history([host as u64, super::event::history_hash(&input)], &[]);
                 if let Input::Shred { bytes, .. } | Input::RepairResponse { bytes, .. } = &input
                     && let Some(node) = &mut self.hosts[host].node
                 {
@@ -100,6 +98,11 @@ impl Play for World {
                 } => {
                     if let Some(to) = self.find_host(&to, address) {
                         self.send_transactions(host, to, transactions);
+                    }
+                }
+                Effect::SendBundleMessage { to, address, bytes } => {
+                    if let Some(to) = self.find_host(&to, address) {
+                        self.send_bundle_message(host, to, bytes);
                     }
                 }
                 Effect::SendVote { to, address, bytes } => {
@@ -275,20 +278,32 @@ impl World {
         }
     }
 
-    /// Transactions travel on QUIC streams, which need a connection, and resend what is lost.
     fn send_transactions(&mut self, from: usize, to: usize, packets: Vec<Bytes>) {
+        let bytes = packets.iter().map(Bytes::len).sum();
+        self.send_to_tpu(from, to, bytes, |source| Input::Transactions { source, packets });
+    }
+
+    fn send_bundle_message(&mut self, from: usize, to: usize, message: Bytes) {
+        self.send_to_tpu(from, to, message.len(), |source| Input::BundleMessages {
+            source,
+            messages: vec![message],
+        });
+    }
+
+    /// Sends this many bytes on QUIC streams, which need a connection, and resend what is lost. They become an `input`
+    /// of the receiver.
+    fn send_to_tpu(&mut self, from: usize, to: usize, bytes: usize, input: impl FnOnce(Source) -> Input) {
         let flow = Flow::Transactions;
         if !self.can_connect(from, to, flow) {
             return;
         }
 
-        let bytes = packets.iter().map(Bytes::len).sum();
         let path = Path { from, to, flow };
         if let Some(extra) = self.faults.delay(path, bytes, self.engine.now(), &mut self.rng) {
             let one_way = extra + self.engine.delay();
             let delay = one_way + self.resend_time(path, 2 * one_way);
             let source = Source::Forwarded(self.hosts[from].identity.pubkey());
-            self.deliver(to, delay, Input::Transactions { source, packets });
+            self.deliver(to, delay, input(source));
         }
     }
 

@@ -47,7 +47,7 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
-use sundog_gulfstream::bundles::Message;
+use sundog_gulfstream::bundles::Submission;
 use sundog_node::{BootError, Done, Input, Job};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::{Hash, Now, Slot, transaction::encode_transaction};
@@ -270,20 +270,17 @@ impl World {
             .iter()
             .map(|each| Bytes::from(encode_transaction(each)))
             .collect();
-        let packet = Message::submission(ticket, tip_lamports, packets).encode();
 
         let bank = self.hosts[host].observed.view.as_ref().map(|view| &view.confirmed);
         let blockhashes = bundle.iter().map(|each| each.message.recent_blockhash());
         let last_valid_block_height = blockhashes.filter_map(|hash| bank?.last_valid_block_height(hash)).min();
-        self.deliver(
-            host,
-            Duration::ZERO,
-            Input::Submit {
-                packet,
-                last_valid_block_height,
-                retries_max: None,
-            },
-        );
+        let submission = Submission {
+            ticket,
+            tip_lamports,
+            packets,
+            last_valid_block_height,
+        };
+        self.deliver(host, Duration::ZERO, Input::SubmitBundle(submission));
         ticket
     }
 

@@ -38,7 +38,7 @@ sundog_types::reasons! {
         Sync = "sync",
         /// Gossip.
         Gossip = "gossip",
-        /// Transactions.
+        /// Transactions and bundles.
         Transactions = "transactions",
     }
 }
@@ -134,10 +134,30 @@ struct Shared {
     diverted_tpu: OnceLock<flume::Sender<TpuBatch>>,
 }
 
-/// Packets that arrived together on the TPU.
+/// Packets of one kind that arrived together on the TPU.
 pub struct TpuBatch {
+    pub kind: PacketKind,
     pub source: Source,
     pub packets: Vec<Bytes>,
+}
+
+/// What a packet on the TPU holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PacketKind {
+    Transaction,
+    BundleMessage,
+}
+
+impl From<TpuBatch> for Input {
+    fn from(TpuBatch { kind, source, packets }: TpuBatch) -> Self {
+        match kind {
+            PacketKind::Transaction => Self::Transactions { source, packets },
+            PacketKind::BundleMessage => Self::BundleMessages {
+                source,
+                messages: packets,
+            },
+        }
+    }
 }
 
 impl Shared {
@@ -226,6 +246,18 @@ impl Lanes {
 
         shared.push(queues, lane, input);
         true
+    }
+
+    /// Queues a batch for the node, or for the caller of [`Self::divert_tpu`].
+    fn offer_from_tpu(&self, batch: TpuBatch) {
+        let shared = self.shared();
+        let Some(diverted) = shared.diverted_tpu.get() else {
+            self.offer(Lane::Transactions, batch.into());
+            return;
+        };
+        if diverted.try_send(batch).is_err() {
+            shared.dropped[Lane::Transactions as usize].fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// Queues the result of one of the node's effects. That must not be lost, so this blocks until there is room.
@@ -332,14 +364,19 @@ impl Inbox for Lanes {
     }
 
     fn transactions(&self, source: Source, packets: Vec<Bytes>) {
-        let shared = self.shared();
-        let Some(diverted) = shared.diverted_tpu.get() else {
-            self.offer(Lane::Transactions, Input::Transactions { source, packets });
-            return;
-        };
-        if diverted.try_send(TpuBatch { source, packets }).is_err() {
-            shared.dropped[Lane::Transactions as usize].fetch_add(1, Ordering::Relaxed);
-        }
+        self.offer_from_tpu(TpuBatch {
+            kind: PacketKind::Transaction,
+            source,
+            packets,
+        });
+    }
+
+    fn bundle_messages(&self, source: Source, messages: Vec<Bytes>) {
+        self.offer_from_tpu(TpuBatch {
+            kind: PacketKind::BundleMessage,
+            source,
+            packets: messages,
+        });
     }
 
     fn client_interval(&self) -> Duration {

@@ -24,6 +24,9 @@ pub trait Inbox: Send + Sync {
     /// Takes transactions, or drops them if too many wait.
     fn transactions(&self, source: Source, packets: Vec<Bytes>);
 
+    /// Takes offers and rejections of bundles, or drops them if too many wait.
+    fn bundle_messages(&self, source: Source, messages: Vec<Bytes>);
+
     /// The minimum time per transaction, for all clients together. Its inverse is the rate at which the TPU reads them.
     fn client_interval(&self) -> std::time::Duration;
 

@@ -209,6 +209,23 @@ async fn a_server_with_a_stock_certificate_is_sent_to() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_bundle_message_and_a_transaction_on_one_connection_become_different_inputs() {
+    let (client, server) = (Keypair::new_from_array(CLIENT), Keypair::new_from_array(SERVER));
+    let (address, ends) = serve(Protocol::Tpu, &Credentials::new(&server).expect("a certificate"));
+    let dialer = dial(Protocol::Tpu, &Credentials::new(&client).expect("a certificate"));
+    let message = Bytes::from_static(b"\xffbundle and its body");
+    let transaction = Bytes::from_static(b"a transaction");
+    dialer.send(address, None, message.clone());
+    dialer.send(address, None, transaction.clone());
+
+    let taken = receive(ends, |taken| taken.len() >= 2).await;
+    let is_message = |input: &Input| matches!(input, Input::BundleMessages { messages, .. } if messages == &[&message]);
+    let is_transaction =
+        |input: &Input| matches!(input, Input::Transactions { packets, .. } if packets == &[&transaction]);
+    assert!(taken.iter().any(is_message) && taken.iter().any(is_transaction));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_full_shred_fits_the_first_datagram_and_names_its_sender() {
     let (a, b) = (Keypair::new_from_array([1; 32]), Keypair::new_from_array([2; 32]));
     let (address, ends) = serve(Protocol::Turbine, &Credentials::new(&b).expect("a certificate"));

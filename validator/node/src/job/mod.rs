@@ -48,6 +48,8 @@ pub enum Job {
     CheckProof(ProofCheck),
     /// Sanitize and verify transactions, one in each packet. The id is Gulf Stream's.
     CheckTransactions { id: u64, packets: Vec<Bytes> },
+    /// The same for the transactions of one bundle.
+    CheckBundle { id: u64, packets: Vec<Bytes> },
     /// Verify and execute a segment of another leader's block.
     Replay(Box<Replay>),
     /// Execute transactions, in order, on the bank of the block that this node leads.
@@ -121,6 +123,11 @@ pub enum Done {
         id: u64,
         results: Vec<Result<VerifiedTransaction, sundog_gulfstream::DropReason>>,
     },
+    /// The response to [`Job::CheckBundle`], with one result for each packet.
+    Bundle {
+        id: u64,
+        results: Vec<Result<VerifiedTransaction, sundog_gulfstream::DropReason>>,
+    },
     /// An executed segment of another leader's block.
     Replayed(Box<Replayed>),
     /// The response to [`Job::Execute`].
@@ -161,7 +168,7 @@ impl Job {
             Self::Recover(_) => "recover",
             Self::CheckVote(_) => "check_vote",
             Self::CheckProof(_) => "check_proof",
-            Self::CheckTransactions { .. } => "check_transactions",
+            Self::CheckTransactions { .. } | Self::CheckBundle { .. } => "check_transactions",
             Self::Replay(_) => "replay",
             Self::Execute { .. } => "execute",
             Self::Freeze(_) | Self::Seal { .. } => "freeze",
@@ -195,7 +202,7 @@ impl Job {
         match self.unnumbered() {
             Self::CheckGossip { .. } | Self::CheckVote(_) | Self::Recover(_) | Self::ShredMarker { .. } => true,
             Self::VerifyShreds { items, .. } => items.len() <= SHORT_SIGNATURES,
-            Self::CheckTransactions { packets, .. } => {
+            Self::CheckTransactions { packets, .. } | Self::CheckBundle { packets, .. } => {
                 packets.iter().map(Bytes::len).sum::<usize>() <= SHORT_PACKET_BYTES
             }
             Self::Shred(job) => job.entries.iter().map(Entry::encoded_length).sum::<usize>() <= SHORT_ENTRY_BYTES,
@@ -212,6 +219,7 @@ impl Job {
             Self::CheckGossip { .. }
                 | Self::CheckProof(_)
                 | Self::CheckTransactions { .. }
+                | Self::CheckBundle { .. }
                 | Self::Load { .. }
                 | Self::CheckRange(_)
         )
@@ -285,6 +293,10 @@ impl Job {
                 proof: check.run(),
             },
             Self::CheckTransactions { id, packets } => Done::Transactions {
+                id,
+                results: sundog_gulfstream::check_packets(&packets, verifier),
+            },
+            Self::CheckBundle { id, packets } => Done::Bundle {
                 id,
                 results: sundog_gulfstream::check_packets(&packets, verifier),
             },

@@ -19,12 +19,12 @@ use sundog_gossip::{
     CrdsData, Trouble,
     wire::{duplicate::DuplicateProof, kinds::SnapshotHashes},
 };
-use sundog_gulfstream::{Source, Step, bundles, signature_of};
+use sundog_gulfstream::{DropReason, Source, Step, VerifiedTransaction, signature_of};
 use sundog_turbine::sync;
 use sundog_turbine::{SendKind, backlog::Priority};
 use sundog_types::{
-    Machine, Now, ShredIndex, Slot, compact::CompactCollect, peer::Peer, peer::Socket, shred::View as ShredView,
-    transaction::encode_transaction,
+    Machine, Now, Pubkey, ShredIndex, Slot, compact::CompactCollect, peer::Peer, peer::Socket,
+    shred::View as ShredView, transaction::encode_transaction,
 };
 
 /// Gives a protocol an input, or with `None` its timeout, and returns its effects.
@@ -81,6 +81,10 @@ impl Node {
             } => {
                 self.submit(packet, last_valid_block_height, retries_max);
             }
+            Input::BundleMessages { source, messages } => {
+                self.gulfstream(sundog_gulfstream::Input::BundleMessages { source, messages })
+            }
+            Input::SubmitBundle(submission) => self.gulfstream(sundog_gulfstream::Input::SubmitBundle(submission)),
             Input::Vote { from, bytes } => self.consensus(Consensus::Message(from, &bytes)),
             Input::Done(done) => self.route_result(done),
             Input::Poh(effect) => self.consensus(Consensus::Poh(effect)),
@@ -167,11 +171,13 @@ impl Node {
                 self.update_duplicate_proofs(|proofs, _, out| proofs.checked(slot, proof, out))
             }
             Done::Transactions { id, results } => {
-                self.counters.checked += results.len() as u64;
-                for vote in results.iter().flatten().filter(|transaction| transaction.is_vote()) {
-                    self.consensus(Consensus::DirectVote(vote.transaction()));
-                }
+                self.observe_checked(&results);
                 self.gulfstream(sundog_gulfstream::Input::Checked { id, results });
+                self.produce(Produce::Fill);
+            }
+            Done::Bundle { id, results } => {
+                self.observe_checked(&results);
+                self.gulfstream(sundog_gulfstream::Input::BundleChecked { id, results });
                 self.produce(Produce::Fill);
             }
             Done::Replayed(replayed) => self.replay(Replay::Replayed(replayed)),
@@ -203,6 +209,14 @@ impl Node {
             Done::Ballots(messages) => self.consensus(Consensus::VerifiedMessages(messages)),
             Done::Signed { vote, signature } => self.consensus(Consensus::Signed(vote, signature)),
             Done::Numbered(_, done) => self.route_result(*done),
+        }
+    }
+
+    /// Counts the packets that a job has checked, and shows consensus the votes among them.
+    fn observe_checked(&mut self, results: &[Result<VerifiedTransaction, DropReason>]) {
+        self.counters.checked += results.len() as u64;
+        for vote in results.iter().flatten().filter(|transaction| transaction.is_vote()) {
+            self.consensus(Consensus::DirectVote(vote.transaction()));
         }
     }
 
@@ -445,27 +459,38 @@ impl Node {
         match effect {
             E::Check { id, packets } => self.out.push(Effect::Run(Job::CheckTransactions { id, packets })),
             E::Forward { to, addr, transactions } => {
-                let mut count = 0;
                 for packet in &transactions {
-                    if bundles::is_message(packet) {
-                        count += self.gulfstream.trail.mark_bundle(packet, &Step::Forwarded(to)) as u64;
-                    } else {
-                        self.gulfstream.trail.mark(signature_of(packet), Step::Forwarded(to));
-                        count += 1;
-                    }
+                    self.gulfstream.trail.mark(signature_of(packet), Step::Forwarded(to));
                 }
-
-                if count > 0 {
-                    let clock = self.clock_slot(self.now);
-                    self.publisher.activity.record_forward(self.now, clock, to, count);
-                }
-
+                self.record_forward(to, transactions.len());
                 self.out.push(Effect::SendTransactions {
                     to,
                     address: addr,
                     transactions,
                 });
             }
+            E::CheckBundle { id, packets } => self.out.push(Effect::Run(Job::CheckBundle { id, packets })),
+            E::SendBundleMessage { to, addr, message } => {
+                let count = self
+                    .gulfstream
+                    .trail
+                    .mark_bundle(message.packets(), &Step::Forwarded(to));
+                self.record_forward(to, count);
+                self.out.push(Effect::SendBundleMessage {
+                    to,
+                    address: addr,
+                    bytes: message.encode(),
+                });
+            }
+        }
+    }
+
+    fn record_forward(&mut self, to: Pubkey, transactions: usize) {
+        if transactions > 0 {
+            let clock = self.clock_slot(self.now);
+            self.publisher
+                .activity
+                .record_forward(self.now, clock, to, transactions as u64);
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::{Effect, Input};
 use bytes::Bytes;
 use std::net::SocketAddr;
 use sundog_faults::{Diversion, DiversionStep};
-use sundog_gulfstream::{Gulfstream, bundles::Message, signature_of};
+use sundog_gulfstream::{Gulfstream, signature_of};
 use sundog_types::{Effects, Now, Pubkey, Signature, bounded::Recent};
 
 /// Transactions that are diverted at once. When it is full, the oldest diversion ends and its delayed copies are lost.
@@ -102,19 +102,20 @@ impl Diversions {
 
     /// Fails or holds back a bundle from RPC if an order announced its first transaction. Returns any other input.
     pub(super) fn admit(&mut self, input: Input, gulfstream: &mut Gulfstream) -> Option<Input> {
-        let Input::Submit { packet, .. } = &input else {
-            return Some(input);
-        };
-        let Ok(bundle) = Message::decode(packet) else {
+        if let Input::Submit { packet, .. } = &input {
             self.note_send(packet, gulfstream);
+        }
+        let Input::SubmitBundle(bundle) = &input else {
             return Some(input);
         };
+
+        let first_signature = bundle.packets.first().and_then(|packet| signature_of(packet));
         let is_announced = |signature: &Signature| {
             self.diverted
                 .get(signature)
                 .is_some_and(|(_, entry)| entry.announced > 0)
         };
-        let Some(signature) = bundle.first_signature().filter(is_announced) else {
+        let Some(signature) = first_signature.filter(is_announced) else {
             return Some(input);
         };
 
@@ -122,7 +123,7 @@ impl Diversions {
         entry.announced -= 1;
         let admitted = match entry.fate.take() {
             Some(Fate::Lost) => {
-                gulfstream.bundles.forfeit(&bundle);
+                gulfstream.bundles.forfeit(bundle);
                 None
             }
             Some(Fate::Delayed) => entry.bundle.replace(input),
@@ -171,7 +172,10 @@ impl Diversions {
 #[cfg(test)]
 mod tests {
     use super::{DiversionStep::*, *};
-    use sundog_gulfstream::{GulfstreamConfig, bundles::Status};
+    use sundog_gulfstream::{
+        GulfstreamConfig,
+        bundles::{Status, Submission},
+    };
 
     struct Sender {
         diversions: Diversions,
@@ -255,12 +259,12 @@ mod tests {
             let mut sender = Sender::new();
             sender.order(1, step);
             let admitted = [7, 8].map(|ticket| {
-                let packet = Message::submission(ticket, 1_000, vec![packet(1), packet(2)]).encode();
-                let input = Input::Submit {
-                    packet,
+                let input = Input::SubmitBundle(Submission {
+                    ticket,
+                    tip_lamports: 1_000,
+                    packets: vec![packet(1), packet(2)],
                     last_valid_block_height: None,
-                    retries_max: None,
-                };
+                });
                 sender.diversions.admit(input, &mut sender.gulfstream).is_some()
             });
             assert_eq!(

@@ -68,9 +68,14 @@ impl Pause {
 }
 
 const fn is_datagram(input: &Input) -> bool {
-    use Input::{Gossip, RepairRequest, RepairResponse, Shred, Transactions};
+    use Input::{BundleMessages, Gossip, RepairRequest, RepairResponse, Shred, Transactions};
     matches!(
         input,
-        Gossip { .. } | Shred { .. } | RepairResponse { .. } | RepairRequest { .. } | Transactions { .. }
+        Gossip { .. }
+            | Shred { .. }
+            | RepairResponse { .. }
+            | RepairRequest { .. }
+            | Transactions { .. }
+            | BundleMessages { .. }
     )
 }

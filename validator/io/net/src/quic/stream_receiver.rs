@@ -1,4 +1,7 @@
 //! Receives transactions, one on each unidirectional stream (protocol/transport.md#transactions).
+//!
+//! Messages about bundles arrive on the same streams. They are told apart here by their prefix, and reach the node as
+//! inputs of their own.
 
 use super::{
     Closing, Protocol,
@@ -29,6 +32,7 @@ pub(super) async fn receive(inbound: &Inbound<'_>, throttle: &Throttle) {
     let mut batch = Batch {
         inbound,
         transactions: Vec::new(),
+        bundle_messages: Vec::new(),
     };
     loop {
         streams.follow_rtt();
@@ -122,10 +126,11 @@ fn streams_for(rtt: Duration) -> u32 {
 /// A stream that is empty, or longer than its peer may send.
 struct InvalidStream;
 
-/// The transactions of one peer that are delivered together. A packet may hold several, and a busy client's queue up.
+/// The streams of one peer that are delivered together. A packet may hold several, and a busy client's queue up.
 struct Batch<'a> {
     inbound: &'a Inbound<'a>,
     transactions: Vec<Bytes>,
+    bundle_messages: Vec<Bytes>,
 }
 
 impl Batch<'_> {
@@ -143,14 +148,15 @@ impl Batch<'_> {
         Ok(count)
     }
 
-    /// Adds a stream's transaction to the batch. A broken stream is counted and skipped.
+    /// Adds a stream's transaction or bundle message to the batch. A broken stream is counted and skipped.
     fn add(&mut self, read: Read) -> Result<(), InvalidStream> {
         let Read::Complete(bytes) = read else {
             self.inbound.port.traffic.refuse(Refused::Stream);
             return Ok(());
         };
 
-        if bytes.is_empty() || bytes.len() > size_limit(&bytes) {
+        let content = Content::of(&bytes);
+        if bytes.is_empty() || bytes.len() > content.size_limit() {
             return Err(InvalidStream);
         }
         // Only a bundle can be this long, and only nodes send bundles.
@@ -158,20 +164,24 @@ impl Batch<'_> {
             return Err(InvalidStream);
         }
 
-        self.transactions.push(Bytes::from(bytes));
+        match content {
+            Content::Transaction => self.transactions.push(Bytes::from(bytes)),
+            Content::BundleMessage => self.bundle_messages.push(Bytes::from(bytes)),
+        }
         Ok(())
     }
 
     /// Moves the batch into the node's inbox.
     fn deliver(&mut self) {
-        if self.transactions.is_empty() {
+        if self.transactions.is_empty() && self.bundle_messages.is_empty() {
             return;
         }
 
         let Inbound { peer, port, inbox, .. } = *self.inbound;
         let transactions = std::mem::take(&mut self.transactions);
-        for transaction in &transactions {
-            port.traffic.count(TrafficKind::TpuQuicIn, transaction.len());
+        let bundle_messages = std::mem::take(&mut self.bundle_messages);
+        for bytes in transactions.iter().chain(&bundle_messages) {
+            port.traffic.count(TrafficKind::TpuQuicIn, bytes.len());
         }
 
         // A peer that gossip knows is a node that forwards transactions. Any other peer is a client.
@@ -180,14 +190,19 @@ impl Batch<'_> {
         } else {
             Source::Client(Some(peer))
         };
-        inbox.transactions(source, transactions);
+        if !transactions.is_empty() {
+            inbox.transactions(source, transactions);
+        }
+        if !bundle_messages.is_empty() {
+            inbox.bundle_messages(source, bundle_messages);
+        }
     }
 }
 
 /// Reads a stream to its end, or until it exceeds its size limit. Reading in order is cheaper than quinn's
 /// `read_to_end`, which sorts the chunks although there is usually just one.
 async fn read_to_end(stream: &mut RecvStream, bytes: &mut Vec<u8>) -> Result<(), ReadError> {
-    while bytes.len() <= size_limit(bytes)
+    while bytes.len() <= Content::of(bytes).size_limit()
         && let Some(chunk) = stream.read_chunk(TRANSACTION_BYTES_MAX + 1, true).await?
     {
         bytes.reserve_exact(chunk.bytes.len());
@@ -196,12 +211,29 @@ async fn read_to_end(stream: &mut RecvStream, bytes: &mut Vec<u8>) -> Result<(),
     Ok(())
 }
 
-/// The size limit, in bytes, of a stream that starts with `prefix`.
-fn size_limit(prefix: &[u8]) -> usize {
-    if bundles::is_message(prefix) {
-        bundles::MESSAGE_BYTES_MAX
-    } else {
-        TRANSACTION_BYTES_MAX
+/// What a stream carries.
+#[derive(Clone, Copy)]
+enum Content {
+    Transaction,
+    BundleMessage,
+}
+
+impl Content {
+    /// The content of a stream that starts with `prefix`.
+    fn of(prefix: &[u8]) -> Self {
+        if bundles::is_message(prefix) {
+            Self::BundleMessage
+        } else {
+            Self::Transaction
+        }
+    }
+
+    /// The stream's size limit, in bytes.
+    const fn size_limit(self) -> usize {
+        match self {
+            Self::Transaction => TRANSACTION_BYTES_MAX,
+            Self::BundleMessage => bundles::MESSAGE_BYTES_MAX,
+        }
     }
 }
 

@@ -12,7 +12,6 @@ use std::{
     sync::Arc,
 };
 use sundog_faults::Flow;
-use sundog_gulfstream::bundles;
 use sundog_turbine::{Route, backlog::Priority};
 use sundog_types::{Pubkey, peer::Socket};
 
@@ -79,13 +78,12 @@ impl<E: Endpoint> Outgoing<E> {
         self.send_and_count(&self.votes, TrafficKind::TurbineUdpOut, udp_address, &shred);
     }
 
-    /// Sends transactions to a UDP TPU port. Returns those that need QUIC: large ones, and bundles, whose sender must
-    /// prove its identity.
+    /// Sends transactions to a UDP TPU port. Returns those that are too large for a datagram, and need QUIC.
     #[must_use]
     pub fn send_transactions(&self, to: SocketAddr, transactions: Vec<Bytes>) -> Vec<Bytes> {
         let mut for_quic = Vec::new();
         for bytes in transactions {
-            if bytes.len() > DATAGRAM_BYTES_MAX || bundles::is_message(&bytes) {
+            if bytes.len() > DATAGRAM_BYTES_MAX {
                 for_quic.push(bytes);
                 continue;
             }

@@ -13,6 +13,7 @@ use anyhow::bail;
 use bytes::Bytes;
 use std::{path::Path, time::Duration};
 use sundog_faults::{Diversion, NodeFaults};
+use sundog_gulfstream::bundles::Submission;
 
 /// One input of a node, or one change of its surroundings.
 #[derive(Debug)]
@@ -130,11 +131,13 @@ fn describe(input: Input) -> Description {
             packet,
             last_valid_block_height,
             retries_max,
-        } => {
-            let height = last_valid_block_height.map(|height| format!(", valid through height {height}"));
-            let retries = retries_max.map(|retries| format!(", at most {retries} retries"));
-            let details = format!("from RPC{}{}", height.unwrap_or_default(), retries.unwrap_or_default());
-            Description("submit", details, vec![packet])
+        } => describe_submission(packet, last_valid_block_height, retries_max),
+
+        // Bundles are listed in the same way whichever release recorded them, and older ones store them like this.
+        Input::BundleMessages { source, messages } => Description("transactions", describe_source(source), messages),
+        Input::SubmitBundle(stored) => {
+            let bundle = Submission::from(stored);
+            describe_submission(bundle.to_offer().encode(), bundle.last_valid_block_height, None)
         }
 
         Input::Opened {
@@ -153,6 +156,13 @@ fn describe(input: Input) -> Description {
     }
 }
 
+fn describe_submission(packet: Bytes, last_valid_block_height: Option<u64>, retries_max: Option<u64>) -> Description {
+    let height = last_valid_block_height.map(|height| format!(", valid through height {height}"));
+    let retries = retries_max.map(|retries| format!(", at most {retries} retries"));
+    let details = format!("from RPC{}{}", height.unwrap_or_default(), retries.unwrap_or_default());
+    Description("submit", details, vec![packet])
+}
+
 fn describe_poh(output: &PohOutput) -> String {
     match output {
         PohOutput::Tick { height, hash, .. } => format!("tick {height}, {hash}"),
@@ -169,5 +179,39 @@ fn describe_source(source: Source) -> String {
         Source::Client(Some(client)) => format!("from client {client}"),
         Source::Forwarded(peer) => format!("forwarded by {peer}"),
         Source::Vote => "on the vote port".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::recording::format::codec;
+    use bincode::Options as _;
+
+    #[test]
+    fn a_bundle_is_stored_whole_and_listed_as_in_older_recordings() {
+        let bundle = Submission {
+            ticket: 7,
+            tip_lamports: 1_000,
+            packets: vec![Bytes::from("first"), Bytes::from("second")],
+            last_valid_block_height: Some(150),
+        };
+        let stored = Input::of(&sundog_node::Input::SubmitBundle(bundle.clone())).unwrap();
+        let bytes = codec().serialize(&stored).unwrap();
+        let read = || codec().deserialize::<Input>(&bytes).unwrap();
+
+        let live = read().into_live(|_| None);
+        assert!(matches!(live, Some(sundog_node::Input::SubmitBundle(replayed)) if replayed == bundle));
+
+        let older = Input::Submit {
+            packet: bundle.to_offer().encode(),
+            last_valid_block_height: Some(150),
+            retries_max: None,
+        };
+        let listed = |input| {
+            let Description(kind, details, packets) = describe(input);
+            (kind, details, packets)
+        };
+        assert_eq!(listed(read()), listed(older));
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::{Duration, Instant};
 use sundog_cheats::Timeline;
-use sundog_gulfstream::bundles::{Message, PENDING_MAX, STATUSES_MAX, Status, Statuses};
+use sundog_gulfstream::bundles::{PENDING_MAX, STATUSES_MAX, Status, Statuses, Submission};
 use sundog_handles::lanes::Lane;
 use sundog_net::traffic::Refused;
 use sundog_node::Input;
@@ -89,13 +89,12 @@ impl BlockEngine for NodeChain {
             ..
         } = receipt;
         let submit = |ticket| {
-            let packets = packets.into_iter().map(Bytes::from).collect();
-            let packet = Message::submission(ticket, tip_lamports, packets).encode();
-            let input = Input::Submit {
-                packet,
+            let input = Input::SubmitBundle(Submission {
+                ticket,
+                tip_lamports,
+                packets: packets.into_iter().map(Bytes::from).collect(),
                 last_valid_block_height,
-                retries_max: None,
-            };
+            });
             self.node.lanes.offer(Lane::Transactions, input)
         };
 

@@ -6,10 +6,9 @@ use super::NodeChain;
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{io, sync::Arc, thread};
-use sundog_gulfstream::{Source, bundles};
-use sundog_handles::lanes::{Lane, TpuBatch};
+use sundog_gulfstream::{Source, bundles::Message};
+use sundog_handles::lanes::{Lane, PacketKind, TpuBatch};
 use sundog_net::traffic::Refused;
-use sundog_node::Input;
 use sundog_platform::clock::unix_ms;
 use sundog_rpc::{Chain as _, Commitment, Origin, fork::Footprint};
 use sundog_telemetry::Failure;
@@ -24,6 +23,7 @@ const IMPORTERS: usize = 4;
 
 /// A transaction or a bundle that needs the source.
 struct Held {
+    kind: PacketKind,
     source: Source,
     packet: Bytes,
     transactions: Vec<VersionedTransaction>,
@@ -54,7 +54,7 @@ pub fn start(chain: &Arc<NodeChain>, arrivals: flume::Receiver<TpuBatch>) -> io:
 }
 
 /// Passes on the packets that need nothing from the source. Imports are among them, so this must never wait.
-fn screen(chain: &NodeChain, TpuBatch { source, packets }: TpuBatch, hold: &flume::Sender<Held>) {
+fn screen(chain: &NodeChain, TpuBatch { kind, source, packets }: TpuBatch, hold: &flume::Sender<Held>) {
     // A node that forwards has seen its imports confirmed, perhaps a moment before we do.
     let commitment = if matches!(source, Source::Forwarded(_)) {
         Commitment::Processed
@@ -64,7 +64,7 @@ fn screen(chain: &NodeChain, TpuBatch { source, packets }: TpuBatch, hold: &flum
 
     let mut ready = Vec::new();
     for packet in packets {
-        let transactions = transactions_in(&packet);
+        let transactions = transactions_in(kind, &packet);
         if !footprint(commitment, &transactions).needs_source(chain) {
             ready.push(packet);
             continue;
@@ -75,6 +75,7 @@ fn screen(chain: &NodeChain, TpuBatch { source, packets }: TpuBatch, hold: &flum
         if !is_signed
             || hold
                 .try_send(Held {
+                    kind,
                     source,
                     packet,
                     transactions,
@@ -86,10 +87,12 @@ fn screen(chain: &NodeChain, TpuBatch { source, packets }: TpuBatch, hold: &flum
     }
 
     if !ready.is_empty() {
-        chain
-            .node
-            .lanes
-            .offer(Lane::Transactions, Input::Transactions { source, packets: ready });
+        let batch = TpuBatch {
+            kind,
+            source,
+            packets: ready,
+        };
+        chain.node.lanes.offer(Lane::Transactions, batch.into());
     }
 }
 
@@ -112,11 +115,12 @@ fn release(chain: &NodeChain, batch: Vec<Held>) {
             note_dropped(chain, &held.transactions, &error.message);
             continue;
         }
-        let input = Input::Transactions {
+        let released = TpuBatch {
+            kind: held.kind,
             source: held.source,
             packets: vec![held.packet],
         };
-        chain.node.lanes.offer(Lane::Transactions, input);
+        chain.node.lanes.offer(Lane::Transactions, released.into());
     }
 }
 
@@ -137,11 +141,13 @@ fn footprint<'a>(
 }
 
 /// The valid transactions in a packet. The node drops the others, and counts them by reason.
-fn transactions_in(packet: &Bytes) -> Vec<VersionedTransaction> {
-    let packets = if bundles::is_message(packet) {
-        bundles::packets_in(packet)
-    } else {
-        vec![packet.clone()]
+fn transactions_in(kind: PacketKind, packet: &Bytes) -> Vec<VersionedTransaction> {
+    let packets = match kind {
+        PacketKind::Transaction => vec![packet.clone()],
+        PacketKind::BundleMessage => match Message::decode(packet) {
+            Ok(message) => message.packets().to_vec(),
+            Err(_) => Vec::new(),
+        },
     };
     let decoded = packets.iter().filter_map(|packet| decode_transaction(packet).ok());
     decoded

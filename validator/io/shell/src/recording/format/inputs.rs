@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
+use sundog_gulfstream::bundles::Submission;
 use sundog_node::{Done, Input as Live};
 use sundog_turbine::sync::{Input as LinkEvent, LinkId};
 use sundog_types::{Hash, Pubkey, Slot, TickHeight};
@@ -75,6 +76,43 @@ pub(crate) enum Input {
         from: Pubkey,
         bytes: Bytes,
     },
+    /// Older recordings hold these messages among the packets of `Transactions`.
+    BundleMessages {
+        source: Source,
+        messages: Vec<Bytes>,
+    },
+    /// Older recordings hold a bundle as an encoded offer in `Submit`.
+    SubmitBundle(BundleSubmission),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct BundleSubmission {
+    ticket: u64,
+    tip_lamports: u64,
+    packets: Vec<Bytes>,
+    last_valid_block_height: Option<u64>,
+}
+
+impl From<Submission> for BundleSubmission {
+    fn from(live: Submission) -> Self {
+        Self {
+            ticket: live.ticket,
+            tip_lamports: live.tip_lamports,
+            packets: live.packets,
+            last_valid_block_height: live.last_valid_block_height,
+        }
+    }
+}
+
+impl From<BundleSubmission> for Submission {
+    fn from(stored: BundleSubmission) -> Self {
+        Self {
+            ticket: stored.ticket,
+            tip_lamports: stored.tip_lamports,
+            packets: stored.packets,
+            last_valid_block_height: stored.last_valid_block_height,
+        }
+    }
 }
 
 impl Input {
@@ -113,6 +151,11 @@ impl Input {
                 last_valid_block_height,
                 retries_max,
             },
+            Live::BundleMessages { source, ref messages } => Self::BundleMessages {
+                source: source.into(),
+                messages: messages.clone(),
+            },
+            Live::SubmitBundle(ref submission) => Self::SubmitBundle(submission.clone().into()),
             Live::Durable { id } => Self::Durable { id },
             Live::Snapshot { slot, hash } => Self::Snapshot { slot, hash },
             Live::Serves { oldest } => Self::Serves { oldest },
@@ -177,6 +220,11 @@ impl Input {
                 last_valid_block_height,
                 retries_max,
             },
+            Self::BundleMessages { source, messages } => Live::BundleMessages {
+                source: source.into(),
+                messages,
+            },
+            Self::SubmitBundle(submission) => Live::SubmitBundle(submission.into()),
             Self::Durable { id } => Live::Durable { id },
             Self::Snapshot { slot, hash } => Live::Snapshot { slot, hash },
             Self::Serves { oldest } => Live::Serves { oldest },

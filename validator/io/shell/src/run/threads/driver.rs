@@ -249,6 +249,7 @@ impl World {
                 address,
                 transactions,
             } => self.send_transactions(to, address, transactions),
+            Effect::SendBundleMessage { to, address, bytes } => tpu.send(address, Some(to), bytes),
             Effect::SendVote { to, address, bytes } => match &self.votes {
                 Some(votes) => votes.send(address, Some(to), bytes),
                 None => self.carry_out(Effect::Stop {

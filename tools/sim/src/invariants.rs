@@ -73,7 +73,7 @@ macro_rules! input_names {
 
 input_names!(node_input, sundog_node::Input:
     Gossip Shred RepairResponse RepairRequest Transactions Submit Done Poh Durable Sync Snapshot Serves Stored Vote
-    BundleMessages SubmitBundle);
+    BundleMessages SubmitBundle Notice);
 input_names!(tower_input, sundog_tower::Input:
     Frozen Dead Duplicate VoteSeen Epoch Announced Forgotten OwnVote CaughtUp Reexecuted Saved);
 input_names!(votor_input, sundog_votor::Input:

@@ -4,7 +4,7 @@ use crate::{
     boot_error::{BootError, RestartError},
     checks::Checks,
     cluster::Cluster,
-    config::{Config, Voter},
+    config::{Config, Restrictions, Voter},
     consensus::{Consensus, alpenglow::Alpenglow, chain_view::Origin, tower::TowerBft},
     failover::inheritance::{Heir, SavedVotes},
     job::{
@@ -95,6 +95,10 @@ pub struct Boot {
     pub retention: Retention,
     /// How many slots the node may be behind and still report that it is healthy.
     pub health_distance_slots: u64,
+    /// The machine that it runs on.
+    pub timing: Timing,
+    /// Whether it leads although none of its votes has landed.
+    pub leads_without_vote: bool,
     /// Seeds every random choice of the node.
     pub seed: [u8; 32],
 }
@@ -254,8 +258,9 @@ impl Boot {
             turbine,
             sync: CatchUp::new(sync, root.slot(), &ledger),
             gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream")),
+            clock: consensus.first_clock(root.slot(), now, self.genesis.slot_duration()),
             consensus,
-            producer: BlockProducer::new(last_led),
+            producer: BlockProducer::new(last_led, self.recorder()),
             replayer: Replayer::new(Frozen {
                 bank: Arc::clone(&root),
                 mine: false,
@@ -274,8 +279,6 @@ impl Boot {
             checks: Checks::default(),
             publisher: Publisher::new(now),
             counters: Default::default(),
-            omissions: Default::default(),
-            slowdown: Default::default(),
             config,
         })
     }
@@ -317,10 +320,9 @@ impl Boot {
             return Err(BootError::NoTower(origin.config.identity));
         }
 
-        let slot_time = self.genesis.slot_duration();
         Ok(match origin.root.consensus() {
             ConsensusKind::Tower => {
-                let (tower, last_vote) = TowerBft::restore(origin, self.recorder(), slot_time)?;
+                let (tower, last_vote) = TowerBft::restore(origin)?;
                 (Consensus::Tower(Box::new(tower)), last_vote)
             }
             ConsensusKind::Alpenglow => {
@@ -328,7 +330,7 @@ impl Boot {
                 if let Some(outline) = ledger.outline(origin.root.slot())? {
                     origin.root.set_block_id(outline.id());
                 }
-                let (alpenglow, last_vote) = Alpenglow::restore(origin, slot_time)?;
+                let (alpenglow, last_vote) = Alpenglow::restore(origin)?;
                 (Consensus::Alpenglow(Box::new(alpenglow)), last_vote)
             }
         })
@@ -348,9 +350,10 @@ impl Boot {
                 .saturating_mul(1_000),
             started,
             policies: Policies::of(root),
-            timing: Timing::default(),
+            timing: self.timing,
             health_distance_slots: self.health_distance_slots,
-            leads_without_vote: false,
+            leads_without_vote: self.leads_without_vote,
+            restrictions: Restrictions::default(),
         }
     }
 

@@ -29,6 +29,20 @@ pub(crate) struct Config {
     pub(crate) health_distance_slots: u64,
     /// Whether the node leads even if none of its votes has landed.
     pub(crate) leads_without_vote: bool,
+    pub(crate) restrictions: Restrictions,
+}
+
+/// Duties that a node leaves undone. A [`Saboteur`](crate::Saboteur) sets these for the faults that no change to the
+/// node's packets can imitate.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Restrictions {
+    pub(crate) skips_leader_slots: bool,
+    /// Its tower still advances.
+    pub(crate) withholds_tower_votes: bool,
+    /// Its Tower BFT votes name no block id, like those of older releases.
+    pub(crate) omits_block_ids: bool,
+    /// It alone is slow, so it neither waits for slow blocks nor asks others to wait for its own.
+    pub(crate) is_overloaded: bool,
 }
 
 impl Config {

@@ -1,8 +1,13 @@
 //! The state that a part reads, at genesis, for tests that run the part without a node.
 
 use crate::{
-    Boot, Frozen, GossipSettings, RestartOrder, Retention, Slots, SyncBounds, TowerPolicy, Voter, cluster::Cluster,
-    config::Config, consensus::chain_view::ChainView, producer::BlockProducer, roots::schedules::Schedules,
+    Boot, Frozen, GossipSettings, RestartOrder, Retention, Slots, SyncBounds, Timing, TowerPolicy, Voter,
+    cluster::Cluster,
+    config::Config,
+    consensus::chain_view::ChainView,
+    producer::BlockProducer,
+    roots::schedules::Schedules,
+    slot_clock::{SlotClock, lap::Origin, view::ClockView},
 };
 use bytes::Bytes;
 use solana_keypair::Keypair;
@@ -67,6 +72,8 @@ pub(crate) fn boot(rules: GenesisRules, stakes: &[u64], change: impl FnOnce(&mut
         sync: SyncBounds::default(),
         retention: Retention::default(),
         health_distance_slots: 32,
+        timing: Timing::default(),
+        leads_without_vote: false,
         seed: [7; 32],
     };
     (boot, keys)
@@ -93,6 +100,7 @@ pub(crate) struct Fixture {
     pub(crate) keys: Keys,
     pub(crate) now: Now,
     pub(crate) config: Config,
+    pub(crate) clock: SlotClock,
     pub(crate) forks: Slots,
     pub(crate) schedules: Schedules,
     pub(crate) turbine: Turbine,
@@ -129,6 +137,14 @@ impl Fixture {
         Self {
             keys,
             now: START,
+            clock: SlotClock::new(
+                Origin {
+                    slot: bank.slot().next(),
+                    at: START,
+                },
+                None,
+                boot.genesis.slot_duration(),
+            ),
             forks: Slots::new(Frozen {
                 bank,
                 mine: false,
@@ -148,9 +164,21 @@ impl Fixture {
                 ..Cluster::default()
             },
             gossip: Table::new(config.identity, Limits::default()),
-            producer: BlockProducer::new(None),
+            producer: BlockProducer::new(None, boot.recorder()),
             config,
             boot,
+        }
+    }
+
+    pub(crate) fn clock_view(&self) -> ClockView<'_> {
+        ClockView {
+            now: self.now,
+            config: &self.config,
+            forks: &self.forks,
+            root: self.forks.root(),
+            leaders: &self.schedules.leaders,
+            gossip: &self.gossip,
+            producing: None,
         }
     }
 
@@ -158,12 +186,12 @@ impl Fixture {
         ChainView {
             now: self.now,
             config: &self.config,
+            clock: &self.clock,
             forks: &self.forks,
             root: self.forks.root(),
             confirmed: self.forks.root(),
             leaders: &self.schedules.leaders,
             cluster: &self.cluster,
-            gossip: &self.gossip,
             turbine: &self.turbine,
             ledger: &self.ledger,
             producer: &self.producer,

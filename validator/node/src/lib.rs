@@ -13,13 +13,23 @@
 //! threads and disks; the simulator drives many in virtual time. Nothing here waits, and nothing heavy runs here: work
 //! leaves as [`Job`]s, writes as batches.
 //!
-//! Inside, consensus, block production, replay and the roots are machines too. Each owns its state, reads a view of the
-//! others, and emits effects. `Node` only routes these, and `node/mod.rs` decides their order.
+//! Inside, each job has one owner, and `Node` only routes between them:
+//!
+//! | part | decides |
+//! |---|---|
+//! | `consensus/` | what to vote for, what is confirmed and rooted, and which slot to lead on which parent |
+//! | `slot_clock/` | which slot it is, and how long to wait for a slow block |
+//! | `producer/` | what goes into our block; it commands the PoH recorder |
+//! | `replay/` | whether the blocks of others are valid; it holds the forks |
+//! | `roots/` | when the root moves and is written |
+//!
+//! A [`Saboteur`] injects faults from outside, by changing the inputs and effects of a node.
 //!
 //! # Invariants
-//! - Only the running consensus protocol has state, and only construction asks which one that is.
+//! - Only the running consensus protocol has state.
 //! - Parts read named policies, which boot derives from the chain's mode in `policies.rs`.
-//! - A part changes another only through effects.
+//! - A part reads a view of the others, and changes them only through effects. Gulf Stream is the exception: the producer
+//!   borrows it to take transactions, and both the producer and the roots add to its timings.
 //! - Votes are durable before they leave; a slot is durably marked as led before its first shred leaves.
 //!
 //! # What this crate does not know
@@ -55,7 +65,7 @@ mod restart;
 mod roots;
 mod saboteur;
 mod skips;
-mod stalls;
+mod slot_clock;
 mod storage;
 mod survey;
 mod sync;
@@ -69,7 +79,7 @@ pub use activity::{Activity, Forwards};
 pub use boot::{Boot, GossipSettings, SyncBounds, TowerPolicy, stored, version};
 pub use boot_error::BootError;
 pub use cluster_slot::ClusterSlot;
-pub use config::Voter;
+pub use config::{Restrictions, Voter};
 pub use consensus::tower::{
     report::{fork_blocks, votes_of},
     vote_observer::VoteObserver,
@@ -82,7 +92,7 @@ pub use job::{
 };
 pub use node::Node;
 pub use observer::Observer;
-pub use ports::{Effect, Event, Input, transactions_batch};
+pub use ports::{Effect, Event, Input, Notice, transactions_batch};
 pub use replay::{progress::Frozen, slots::Slots};
 pub use restart::{RestartOrder, agree, blocks_above, way_back};
 pub use saboteur::Saboteur;

@@ -26,13 +26,17 @@ pub(crate) struct Outbox<E> {
 }
 
 impl<E> Outbox<E> {
-    /// The effects of one call.
-    pub(crate) fn of(call: impl FnOnce(&mut Self)) -> Self {
-        let mut out = Self {
+    pub(crate) const fn new() -> Self {
+        Self {
             effects: Vec::new(),
             counted: None,
             is_view_stale: false,
-        };
+        }
+    }
+
+    /// The effects of one call.
+    pub(crate) fn of(call: impl FnOnce(&mut Self)) -> Self {
+        let mut out = Self::new();
         call(&mut out);
         out
     }

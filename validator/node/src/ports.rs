@@ -1,6 +1,7 @@
 //! What goes into a node and what comes out of it.
 
 use crate::{
+    config::Restrictions,
     job::{Done, Job},
     view::View,
 };
@@ -9,7 +10,12 @@ use std::{net::SocketAddr, sync::Arc};
 use sundog_gulfstream::{Source, bundles::Submission};
 use sundog_ledger::FrozenBlock;
 use sundog_poh::{RecorderEffect, RecorderInput};
-use sundog_types::{Hash, Pubkey, Slot, peer::Socket, store::Batch};
+use sundog_types::{
+    Hash, Pubkey, Signature, Slot,
+    peer::Socket,
+    shred::{Parsed, Shred},
+    store::Batch,
+};
 
 pub use crate::event::Event;
 
@@ -53,6 +59,27 @@ pub enum Input {
     Stored { shreds: Vec<Bytes> },
     /// An Alpenglow vote or certificate, from the peer that its connection has authenticated.
     Vote { from: Pubkey, bytes: Bytes },
+    /// Something that changes how the node treats later inputs.
+    Notice(Notice),
+}
+
+/// An input that has no effects, and whose time the node ignores.
+#[derive(Debug)]
+pub enum Notice {
+    /// The user has paused this node since its last input. The node misses the slots of a pause, whereas its slot clock
+    /// waits during an involuntary stall.
+    Paused,
+    /// The entrypoints' host names have resolved to these addresses.
+    Entrypoints(Vec<SocketAddr>),
+    /// The shreds of the next inputs with their Merkle roots, which spares the node's thread the hashing.
+    ParsedShreds(Vec<Shred<Parsed>>),
+    /// Replaces the node's restrictions.
+    Restrictions(Restrictions),
+    /// Whether this transaction from RPC goes only to other leaders, and not into our own blocks. The sender bounds the
+    /// number of those.
+    ForwardOnly { signature: Signature, is_set: bool },
+    /// This bundle from RPC fails without being offered, as if it had lost its auction.
+    BundleLost(Submission),
 }
 
 /// What a node asks its driver to do.

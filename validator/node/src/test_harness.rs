@@ -3,10 +3,7 @@
 
 use crate::{
     Effect, Event, Input, Node,
-    consensus::{
-        ports::{self as consensus, Step},
-        tower::step::TowerStep,
-    },
+    consensus::Consensus,
     fixture::{self, HASHES_PER_TICK, Keys, START},
 };
 use solana_signer::Signer as _;
@@ -230,8 +227,7 @@ impl TestHarness {
                 hash,
                 block_id,
             };
-            self.node
-                .consensus(consensus::Input::Step(Step::Tower(TowerStep::Input(seen))));
+            feed_tower(&mut self.node, seen);
         }
         self.finish();
     }
@@ -260,4 +256,13 @@ impl TestHarness {
 /// The block id of a block.
 pub(super) fn id_of(shreds: &[Shred<Signed>]) -> Hash {
     shreds.last().map(Shred::<Signed>::merkle_root).expect("it has shreds")
+}
+
+pub(super) fn feed_tower(node: &mut Node, input: sundog_tower::Input) {
+    node.with_consensus(|consensus, chain, out| {
+        let Consensus::Tower(tower) = consensus else {
+            panic!("Tower BFT runs")
+        };
+        tower.feed(input, chain, out);
+    });
 }

@@ -37,5 +37,5 @@ impl Timing {
     }
 }
 
-/// A genesis may ask for any number of hashes, and the timeline multiplies this by thousands of slots.
+/// A genesis may ask for any number of hashes, and the slot clock multiplies this by thousands of slots.
 const HASH_TIME_MAX: Duration = Duration::from_secs(86_400);

@@ -121,8 +121,8 @@ impl World {
         let Some(pause) = self.hosts[host].faults.pause.take() else {
             return;
         };
-        if let Some(node) = self.hosts[host].node.as_mut().filter(|_| pause.is_deliberate) {
-            node.note_pause();
+        if pause.is_deliberate {
+            self.hosts[host].notify(self.engine.now(), sundog_node::Notice::Paused);
         }
         for event in pause.waiting {
             self.engine.push(Duration::ZERO, host, event);

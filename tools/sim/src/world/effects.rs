@@ -11,7 +11,7 @@ use solana_signer::Signer as _;
 use std::{net::SocketAddr, time::Duration};
 use sundog_faults::{Fault, Flow};
 use sundog_gulfstream::Source;
-use sundog_node::{Done, Effect, Input, Job};
+use sundog_node::{Done, Effect, Input, Job, Notice};
 use sundog_turbine::{Route, Sender, backlog::Priority};
 use sundog_types::{Effects, Pubkey, peer::Peer, peer::Socket};
 
@@ -41,9 +41,10 @@ impl Play for World {
                 self.engine
                     .add_to_history([host as u64, super::event::history_hash(&input)], &[]);
                 if let Input::Shred { bytes, .. } | Input::RepairResponse { bytes, .. } = &input
-                    && let Some(node) = &mut self.hosts[host].node
+                    && self.hosts[host].is_up()
                 {
-                    node.expect_shreds(Vec::from_iter(self.known_shreds.prehash(bytes)));
+                    let parsed = self.known_shreds.prehash(bytes).into_iter().collect();
+                    self.hosts[host].notify(self.engine.now(), Notice::ParsedShreds(parsed));
                 }
                 self.input(host, input);
             }
@@ -416,10 +417,8 @@ impl World {
             now: self.hosts[host].faults.clock.read(now),
             peers,
         };
-        if let Some(addresses) = self.dns.poll(client, now, &listening)
-            && let Some(node) = &mut self.hosts[host].node
-        {
-            node.set_entrypoints(&addresses);
+        if let Some(addresses) = self.dns.poll(client, now, &listening) {
+            self.hosts[host].notify(now, Notice::Entrypoints(addresses));
         }
     }
 }

@@ -33,6 +33,7 @@ pub(super) fn history_hash(input: &Input) -> u64 {
         Input::Done(_) => b"done",
         Input::Stored { .. } => b"stored",
         Input::Sync(_) => b"sync",
+        Input::Notice(_) => b"notice",
     };
     // SHA-256 over every packet would take an eighth of a run.
     xxh3_64(bytes)

@@ -5,9 +5,9 @@ use crate::{
     config::Config,
     producer::BlockProducer,
     replay::slots::{Block, FROZEN_MAX, FROZEN_RESERVE, Slots},
+    slot_clock::SlotClock,
 };
 use std::collections::BTreeSet;
-use sundog_gossip::table::Table;
 use sundog_ledger::{Ledger, Restarts};
 use sundog_runtime::Bank;
 use sundog_turbine::Turbine;
@@ -40,13 +40,13 @@ pub(crate) struct Origin<'a> {
 pub(crate) struct ChainView<'a> {
     pub(crate) now: Now,
     pub(crate) config: &'a Config,
+    pub(crate) clock: &'a SlotClock,
     pub(crate) forks: &'a Slots,
     /// The last slot that consensus has rooted. The root of the forks trails it.
     pub(crate) root: Slot,
     pub(crate) confirmed: Slot,
     pub(crate) leaders: &'a Leaders,
     pub(crate) cluster: &'a Cluster,
-    pub(crate) gossip: &'a Table,
     /// Knows which version of each slot has arrived.
     pub(crate) turbine: &'a Turbine,
     pub(crate) ledger: &'a Ledger,
@@ -66,7 +66,12 @@ pub(super) struct Orphan {
 impl ChainView<'_> {
     /// Whether our next block must wait for the ones before it.
     pub(super) fn is_producing(&self) -> bool {
-        self.producer.is_busy() || self.producer.broadcast().is_behind()
+        self.producer.producing().is_some()
+    }
+
+    /// The slot whose leader should be producing.
+    pub(super) fn clock_slot(&self) -> Slot {
+        self.clock.slot_at(self.now, self.leaders)
     }
 
     /// How far a slot lies within the last [`RESERVE_SLOTS`] of the known leader schedule, if it does.

@@ -1,9 +1,9 @@
 //! Consensus as one value: Tower BFT or Alpenglow, with only that protocol's state.
 //!
 //! ```text
-//!   blocks, votes, time --> Input --> Consensus --> Effect --> vote, save, confirm, root, produce, dump
-//!                                         |
-//!                                     ChainView (read-only)
+//!   blocks, votes --> Input --> Consensus --> Effect --> save, confirm, root, dump
+//!                                  |  +--> LeaderStep --> the slot clock, the producer
+//!                              ChainView (read-only)
 //! ```
 //!
 //! Each protocol has a module, which alone may name its crate. The rest of the node replays, stores and broadcasts
@@ -14,28 +14,30 @@ pub(crate) mod chain_view;
 pub(crate) mod cluster_progress;
 pub(crate) mod cluster_votes;
 mod eligibility;
-pub(crate) mod late_leaders;
 pub(crate) mod obstacle;
 pub(crate) mod ports;
 pub(crate) mod report;
-mod slow_block_wait;
-mod slow_slots;
 #[cfg(test)]
 mod tests;
 pub(crate) mod tower;
 
+use crate::slot_clock::{
+    SlotClock,
+    lap::{Origin, ROTATION_SLOTS},
+    view::Expected,
+};
 use alpenglow::Alpenglow;
 use chain_view::ChainView;
 use cluster_votes::{ClusterVotes, Lag};
 use obstacle::Obstacle;
-use ports::{Input, Out};
+use ports::{Input, LeaderStep, Out};
 use report::Report;
 use std::time::Duration;
 use sundog_cheats::Timeline;
 use sundog_runtime::Bank;
-use sundog_telemetry::{Cause, Hold};
-use sundog_types::{Now, Slot, StakeThreshold, compact::CompactSort, health::Leaderless};
-use tower::{TowerBft, leader_rules::ROTATION_SLOTS};
+use sundog_telemetry::Cause;
+use sundog_types::{Now, Slot, StakeThreshold, alpenglow::Footer, compact::CompactSort, health::Leaderless};
+use tower::TowerBft;
 
 pub(crate) enum Consensus {
     Tower(Box<TowerBft>),
@@ -54,7 +56,37 @@ macro_rules! either {
 
 impl Consensus {
     pub(crate) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
-        either!(self, protocol => protocol.handle(input, chain, out));
+        either!(self, protocol => protocol.handle_common(input, chain, out));
+    }
+
+    /// Runs after each of the node's inputs, once everything else that the input has caused is done.
+    pub(crate) fn end_input(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        either!(self, protocol => protocol.end_input(chain, out));
+    }
+
+    pub(crate) fn poll_leader(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<LeaderStep> {
+        either!(self, protocol => protocol.poll_leader(chain, out))
+    }
+
+    /// The slot clock of a node that starts from `root`.
+    pub(crate) fn first_clock(&self, root: Slot, now: Now, slot_time: Duration) -> SlotClock {
+        let (slot, limit) = match self {
+            Self::Tower(_) => (root.next(), None),
+            Self::Alpenglow(alpenglow) => (alpenglow.votor.current(), Some(alpenglow.clock_limit())),
+        };
+        SlotClock::new(Origin { slot, at: now }, limit, slot_time)
+    }
+
+    pub(crate) fn expected(&self, chain: &ChainView<'_>) -> Expected<'_> {
+        either!(self, protocol => protocol.expected(chain))
+    }
+
+    /// The footer that ends our block, if the protocol's blocks have one.
+    pub(crate) fn footer(&self, bank: &Bank, now: Now) -> Option<Box<Footer>> {
+        match self {
+            Self::Tower(_) => None,
+            Self::Alpenglow(alpenglow) => Some(alpenglow.footer(bank, now)),
+        }
     }
 
     /// Checks a replayed block before it joins the forks. The error says why it is dead.
@@ -65,7 +97,7 @@ impl Consensus {
         }
     }
 
-    /// When [`Input::Timeout`] or [`Input::LeaderTimeout`] has work.
+    /// When [`Input::Timeout`] has work.
     pub(crate) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
         either!(self, protocol => protocol.poll_timeout(chain))
     }
@@ -85,24 +117,6 @@ impl Consensus {
     /// The slot of the block that this node builds on.
     pub(crate) fn tip(&self, chain: &ChainView<'_>) -> Slot {
         either!(self, protocol => protocol.tip(chain))
-    }
-
-    /// The slot whose leader should be producing.
-    pub(crate) fn clock_slot(&self, now: Now, chain: &ChainView<'_>) -> Slot {
-        either!(self, protocol => protocol.clock_slot(now, chain))
-    }
-
-    /// The slot by elapsed time alone, against which RPC clients measure a stall.
-    pub(crate) fn elapsed_slot(&self, chain: &ChainView<'_>) -> Slot {
-        match self {
-            Self::Tower(tower) => tower.elapsed_slot(chain),
-            Self::Alpenglow(alpenglow) => alpenglow.elapsed_slot(chain.now),
-        }
-    }
-
-    /// The current length of a slot, which feature gates can change.
-    pub(crate) fn slot_time(&self) -> Duration {
-        either!(self, protocol => protocol.slot_time())
     }
 
     /// Our blocks above this slot may hold only votes.
@@ -139,7 +153,7 @@ impl Consensus {
             // Skip certificates use up slots for good, however far back the last block is.
             Self::Alpenglow(alpenglow) => alpenglow.votor.current(),
         };
-        let is_stalled = chain.now.since(last_block) > self.slot_time() * ROTATION_SLOTS as u32;
+        let is_stalled = chain.now.since(last_block) > chain.clock.slot_time() * ROTATION_SLOTS as u32;
         let voted = self.votes().reached_by(StakeThreshold::OverOneThird, chain.forks);
         if is_stalled && used_up >= from && voted < Some(from) {
             Some(Leaderless { from, root: chain.root })
@@ -166,16 +180,6 @@ impl Consensus {
         obstacles.compact_sort_by_key(|obstacle| obstacle.cause);
         obstacles.dedup_by_key(|obstacle| obstacle.cause);
         obstacles
-    }
-
-    /// Why slots take much longer than they should, if they do.
-    pub(crate) fn slow_slots(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Option<Hold> {
-        if let Self::Tower(tower) = self
-            && let Some(hashing) = tower.timeline.slow_hashing()
-        {
-            return Some(hashing);
-        }
-        either!(self, protocol => protocol.slow_block_wait.slow_slots.diagnosis(chain.now, timeline))
     }
 
     /// The protocol's state, for RPC clients.

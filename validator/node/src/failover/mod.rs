@@ -12,9 +12,9 @@ pub use inheritance::SavedVotes;
 use crate::{
     boot::{GossipSettings, TowerPolicy},
     config::{Voter, is_hot_spare},
-    consensus::tower::leader_rules::ROTATION_SLOTS,
     node::Node,
     restart::fingerprint,
+    slot_clock::lap::ROTATION_SLOTS,
 };
 use inheritance::{Heir, last_saved_slot};
 use solana_keypair::Keypair;

@@ -2,11 +2,10 @@
 //!
 //! There are two rules of order:
 //! - The effects of a **part** (consensus, replay, block production, roots) are carried out at once, depth first.
-//! - The effects of a **protocol** (gossip, Turbine, bulk sync, Gulf Stream, and the voting rules inside consensus) join
-//!   one queue, first in, first out. So a long chain of causes never runs in the middle of another: votes confirm a
-//!   duplicate block, which dumps the version that we replayed, which changes the votes.
+//! - The effects of a **protocol** (gossip, Turbine, bulk sync, Gulf Stream) join one queue, first in, first out. So does
+//!   the dump of a block, which must not overtake Turbine's effects for that block.
 //!
-//! Only this file drains that queue. `protocols.rs` and `parts.rs` hold the routes.
+//! `protocols.rs` and `parts.rs` hold the routes, and `leading.rs` connects consensus, the slot clock and the producer.
 
 /// Borrows only the fields that consensus reads, so that consensus itself can be borrowed mutably.
 macro_rules! chain_view {
@@ -14,12 +13,12 @@ macro_rules! chain_view {
         &$crate::consensus::chain_view::ChainView {
             now: $node.now,
             config: &$node.config,
+            clock: &$node.clock,
             forks: $node.replayer.forks(),
             root: $node.roots.local,
             confirmed: $node.roots.confirmed,
             leaders: &$node.schedules.leaders,
             cluster: &$node.cluster,
-            gossip: $node.gossip.table(),
             turbine: &$node.turbine,
             ledger: &$node.storage.ledger,
             producer: &$node.producer,
@@ -36,19 +35,36 @@ macro_rules! producer_view {
             now: $node.now,
             running_time: $node.running_time,
             config: &$node.config,
+            clock: &$node.clock,
             forks: $node.replayer.forks(),
             root: $node.roots.local,
             confirmed: $node.roots.confirmed,
+            leaders: &$node.schedules.leaders,
             resumed_at: $node.cluster.resumed_at,
             vote_only_above: $node.consensus.vote_only_above($node.roots.local),
         }
     };
 }
 
+/// The same for the slot clock.
+macro_rules! clock_view {
+    ($node:ident) => {
+        &$crate::slot_clock::view::ClockView {
+            now: $node.now,
+            config: &$node.config,
+            forks: $node.replayer.forks(),
+            root: $node.roots.local,
+            leaders: &$node.schedules.leaders,
+            gossip: $node.gossip.table(),
+            producing: $node.producer.producing(),
+        }
+    };
+}
+
+mod leading;
 mod parts;
 mod protocols;
 mod publish;
-mod sabotage;
 #[cfg(test)]
 mod tests;
 
@@ -60,50 +76,36 @@ use crate::{
     consensus::{
         Consensus,
         alpenglow::Votor,
-        ports::{self as consensus, Phase, Step},
-        tower::Tower,
+        ports::{self as consensus, Dump},
+        tower::{Tower, input::Input as TowerInput},
     },
-    ports::{Effect, Event, Input},
-    producer::{
-        BlockProducer,
-        ports::{self as producer, Progress},
-    },
-    replay::{
-        self, Replayer, duplicate_proofs::DuplicateProofs, ledger_replay::LedgerReplay, progress::NewBlock,
-        slots::Slots,
-    },
+    ports::{Effect, Event, Input, Notice},
+    producer::{BlockProducer, ports as producer},
+    replay::{Replayer, duplicate_proofs::DuplicateProofs, ledger_replay::LedgerReplay, slots::Slots},
     roots::{Roots, schedules::Schedules},
-    saboteur::{omissions::Omissions, slowdown::Slowdown},
-    stalls::Passed,
+    slot_clock::{SlotClock, stalls::Passed},
     storage::Storage,
     sync::CatchUp,
-    timing::Timing,
     view::{Counters, Publisher},
 };
-use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 use sundog_cheats::Timeline;
 use sundog_gossip::Gossip;
 use sundog_gulfstream::Gulfstream;
 use sundog_ledger::Ledger;
 use sundog_turbine::Turbine;
-use sundog_types::{
-    Effects, Machine, Now, Pubkey, Slot,
-    alpenglow::Scheme,
-    machine::earliest,
-    shred::{Parsed, Shred},
-    sign::Verifier,
-};
+use sundog_types::{Effects, Machine, Now, Pubkey, Slot, alpenglow::Scheme, machine::earliest, sign::Verifier};
 
 /// How often the node does the work that no input triggers.
 const MAINTAIN_EVERY: Duration = Duration::from_millis(500);
 
-/// An effect of a protocol, waiting for its turn.
+/// An effect that waits for its turn.
 pub(crate) enum Queued {
     Gossip(sundog_gossip::Effect),
     Turbine(sundog_turbine::Effect),
     Sync(sundog_turbine::sync::Effect),
     GulfStream(sundog_gulfstream::Effect),
-    Consensus(Step),
+    Dump(Dump),
 }
 
 /// A validator.
@@ -127,6 +129,7 @@ pub struct Node {
     pub(crate) gulfstream: Gulfstream,
 
     pub(crate) consensus: Consensus,
+    pub(crate) clock: SlotClock,
     pub(crate) producer: BlockProducer,
     pub(crate) replayer: Replayer,
     pub(crate) ledger_replay: LedgerReplay,
@@ -138,8 +141,6 @@ pub struct Node {
     pub(crate) checks: Checks,
     pub(crate) publisher: Publisher,
     pub(crate) counters: Counters,
-    pub(crate) omissions: Omissions,
-    pub(crate) slowdown: Slowdown,
 }
 
 impl Machine for Node {
@@ -147,6 +148,11 @@ impl Machine for Node {
     type Effect = Effect;
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
+        if let Input::Notice(notice) = input {
+            self.take_notice(notice);
+            return;
+        }
+
         self.set_time(now);
         let job_result = match &input {
             Input::Done(done) => Some(done),
@@ -168,14 +174,7 @@ impl Machine for Node {
         self.gulfstream(None);
         self.drain();
 
-        self.consensus(consensus::Input::LeaderTimeout);
-        if let Some(block) = self.producer.block()
-            && self.gulfstream.bundles.auction.is_ready(block.slot)
-        {
-            self.produce(producer::Input::Fill);
-        }
-        self.produce(producer::Input::Flush);
-
+        self.produce(producer::Input::Timeout);
         self.storage.handle_timeout(now, &mut self.out);
         if now.reached(self.maintained.after(MAINTAIN_EVERY)) {
             self.maintain();
@@ -234,42 +233,20 @@ impl Node {
     /// The slot that the chain's clock is in.
     #[must_use]
     pub fn clock_slot(&self, now: Now) -> Slot {
-        self.consensus.clock_slot(now, chain_view!(self))
+        self.clock.slot_at(now, &self.schedules.leaders)
     }
 
     /// The interval at which the node admits client transactions over QUIC.
     #[must_use]
     pub fn client_interval(&self) -> Duration {
         let transactions_per_slot = u32::try_from(self.gulfstream.clients_per_slot()).unwrap_or(u32::MAX);
-        self.consensus.slot_time() / transactions_per_slot
+        self.clock.slot_time() / transactions_per_slot
     }
 
-    /// Takes the shreds of the next inputs with their Merkle roots, which spares this thread the hashing.
-    pub fn expect_shreds(&mut self, shreds: Vec<Shred<Parsed>>) {
-        self.turbine.expect(shreds);
-    }
-
-    /// Records that the user has paused this node since its last input. The node misses the slots of a pause, whereas
-    /// its clock stands still during an involuntary stall.
-    pub const fn note_pause(&mut self) {
-        self.was_paused = true;
-    }
-
-    /// Tells the node about its machine. Call it before the first input.
-    pub fn set_timing(&mut self, timing: Timing, out: &mut Effects<Effect>) {
-        self.config.timing = timing;
-        self.consensus(consensus::Input::HashRate);
-        self.finish(out);
-    }
-
-    /// Lets the node lead although none of its votes has landed. Call it before the first input.
-    pub const fn lead_without_vote(&mut self) {
-        self.config.leads_without_vote = true;
-    }
-
-    /// Replaces the entrypoints, after their host names have resolved to other addresses.
-    pub fn set_entrypoints(&mut self, addresses: &[SocketAddr]) {
-        self.gossip.set_entrypoints(self.now, addresses);
+    /// Like [`Machine::poll_timeout`], but without the repair ticks that would do nothing. This saves a thread wake-ups.
+    #[must_use]
+    pub fn poll_wakeup(&self) -> Option<Now> {
+        earliest(self.turbine.poll_wakeup(), self.poll_other_timeouts())
     }
 
     /// Takes over the bundles of the node that this one replaces. RPC stays up, and its clients still poll their ids.
@@ -322,7 +299,7 @@ impl Node {
     }
 
     /// The earliest timeout of all parts but Turbine.
-    pub(crate) fn poll_other_timeouts(&self) -> Option<Now> {
+    fn poll_other_timeouts(&self) -> Option<Now> {
         let timeouts = [
             self.gossip.poll_timeout(),
             self.sync.machine.poll_timeout(),
@@ -357,7 +334,6 @@ impl Node {
         self.consensus(consensus::Input::Start);
         self.announce_root();
         self.turbine(sundog_turbine::Input::Root(self.slots().root()));
-        self.consensus(consensus::Input::StartClock);
 
         let mut effects = Vec::new();
         self.finish(&mut effects);
@@ -366,15 +342,21 @@ impl Node {
 
     /// Carries out everything that the current input has caused.
     pub(crate) fn finish(&mut self, out: &mut Effects<Effect>) {
+        self.drain();
         self.check_resumed();
-        for phase in Phase::ALL {
-            self.consensus(consensus::Input::Phase(phase));
+        self.with_consensus(Consensus::end_input);
+        self.drain();
+
+        // Our finished block joins the forks first, so that the next one can build on it at once.
+        if self.producer.freezing().is_some() {
+            self.produce(producer::Input::Complete);
             self.drain();
         }
+        self.lead();
         self.produce(producer::Input::EndEarlyIfDue);
         self.drain();
 
-        if self.producer.batcher.take_heartbeat(self.running_time) && !self.slowdown.is_on() {
+        if self.producer.batcher.take_heartbeat(self.running_time) && self.clock.sends_heartbeats() {
             self.gossip.request_heartbeat();
         }
 
@@ -399,8 +381,6 @@ impl Node {
             return;
         }
 
-        // The last blocks of the ledger may not have reached consensus yet.
-        self.drain();
         let tip = self.tip();
         if tip == self.config.first_slot {
             self.cluster.resumed_at = Some(0);
@@ -410,15 +390,6 @@ impl Node {
         }
     }
 
-    /// Adds our block to the forks. The producer stays busy until consensus has said what to build on next.
-    fn complete_our_block(&mut self, block: Box<NewBlock>) {
-        let slot = block.frozen.bank.slot();
-        self.replay(replay::Input::Insert(block));
-        self.drain();
-        self.produce(producer::Input::Release);
-        self.consensus(consensus::Input::OurBlock(Progress::Released(slot)));
-    }
-
     fn drain(&mut self) {
         while let Some(queued) = self.queue.pop_front() {
             match queued {
@@ -426,7 +397,7 @@ impl Node {
                 Queued::Turbine(effect) => self.route_turbine(effect),
                 Queued::Sync(effect) => self.route_sync(effect),
                 Queued::GulfStream(effect) => self.route_gulfstream(effect),
-                Queued::Consensus(step) => self.consensus(consensus::Input::Step(step)),
+                Queued::Dump(order) => self.dump(order),
             }
         }
     }
@@ -441,9 +412,6 @@ impl Node {
         self.publisher.activity.log_forwards(clock);
         self.report_standing();
 
-        for vote in self.omissions.release() {
-            self.consensus(consensus::Input::Cast(vote));
-        }
         self.consensus(consensus::Input::Maintain);
 
         let last_block_ended = self.roots.ended(self.slots().highest()).unwrap_or(self.config.started);
@@ -455,7 +423,7 @@ impl Node {
         }
 
         if self.ledger_replay.handle_timeout(self.now, self.replayer.forks()) {
-            self.consensus(consensus::Input::LedgerReplayed);
+            self.tower(TowerInput::LedgerReplayed);
         }
 
         if let Some(account) = self.config.vote_account()
@@ -476,10 +444,24 @@ impl Node {
         self.running_time += passed.running;
         self.gulfstream.trail.unix_ms = now.unix_ms;
 
-        // Consensus is not told of a requested pause, because it would treat the pause as a stall.
+        // The slot clock is not told of a requested pause, because it would wait as it does for a stall.
         let was_paused = std::mem::take(&mut self.was_paused);
         if is_later && !was_paused {
-            self.consensus(consensus::Input::TimePassed(self.slowdown.filter(passed)));
+            self.advance_clock(passed);
+        }
+    }
+
+    fn take_notice(&mut self, notice: Notice) {
+        match notice {
+            Notice::Paused => self.was_paused = true,
+            Notice::Entrypoints(addresses) => self.gossip.set_entrypoints(self.now, &addresses),
+            Notice::ParsedShreds(shreds) => self.turbine.expect(shreds),
+            Notice::ForwardOnly { signature, is_set } => self.gulfstream.set_forward_only(signature, is_set),
+            Notice::BundleLost(submission) => self.gulfstream.bundles.forfeit(&submission),
+            Notice::Restrictions(restrictions) => {
+                self.config.restrictions = restrictions;
+                self.clock.set_overloaded(restrictions.is_overloaded, self.running_time);
+            }
         }
     }
 }

@@ -4,17 +4,21 @@ use super::{Node, Queued};
 use crate::{
     checks::Checks,
     consensus::{
-        late_leaders::TimedBlock,
-        ports::{self as consensus, Input as Consensus},
+        self as protocol,
+        alpenglow::input::Input as Alpenglow,
+        chain_view::ChainView,
+        ports::{self as consensus, Dump, Input as Consensus},
+        tower::{dump, input::Input as Tower},
     },
     job::replay::Tally,
     outbox::{Outbox, Routed},
-    producer::ports::{self as producer, Input as Produce, Progress},
+    producer::ports::{self as producer, Input as Produce},
     replay::{
         self, Input as Replay, ReplayView,
         duplicate_proofs::{DuplicateProofs, Proven},
     },
     roots::{self, Input as Roots, RootsView},
+    slot_clock::late_leaders::TimedBlock,
     storage::Awaited,
     sync::{self, Standing},
 };
@@ -45,36 +49,60 @@ impl Node {
         }
     }
 
-    pub(crate) fn consensus(&mut self, input: Consensus<'_>) {
-        let out = Outbox::of(|out| self.consensus.handle(input, chain_view!(self), out));
+    /// Calls consensus, and carries out its effects.
+    pub(crate) fn with_consensus<T>(
+        &mut self,
+        call: impl FnOnce(&mut protocol::Consensus, &ChainView<'_>, &mut consensus::Out) -> T,
+    ) -> T {
+        let mut out = Outbox::new();
+        let result = call(&mut self.consensus, chain_view!(self), &mut out);
         self.route(out, Self::route_consensus);
+        result
+    }
+
+    pub(crate) fn consensus(&mut self, input: Consensus<'_>) {
+        self.with_consensus(|consensus, chain, out| consensus.handle(input, chain, out));
+    }
+
+    /// Gives Tower BFT an input, if the chain uses it.
+    pub(crate) fn tower(&mut self, input: Tower<'_>) {
+        self.with_consensus(|consensus, chain, out| {
+            if let protocol::Consensus::Tower(tower) = consensus {
+                tower.handle(input, chain, out);
+            }
+        });
+    }
+
+    /// Gives Alpenglow an input, if the chain uses it.
+    pub(super) fn alpenglow(&mut self, input: Alpenglow<'_>) {
+        self.with_consensus(|consensus, chain, out| {
+            if let protocol::Consensus::Alpenglow(alpenglow) = consensus {
+                alpenglow.handle(input, chain, out);
+            }
+        });
+    }
+
+    pub(super) fn dump(&mut self, order: Dump) {
+        let dumped = self.with_consensus(|_, chain, out| dump::dump(order, chain, out));
+        self.tower(Tower::Dumped(dumped));
+        self.prune_ledger_replay();
     }
 
     fn route_consensus(&mut self, effect: consensus::Effect) {
         use consensus::Effect as E;
         match effect {
             E::Save { id, bytes } => self.storage.unsaved_votes = Some((id, bytes)),
-            E::Vote(vote) => {
-                if let Some(vote) = self.omissions.filter(vote, &mut self.out) {
-                    self.consensus(Consensus::Cast(vote));
-                }
-            }
             E::Verify(job) => self.verify(job),
             E::Confirmed(slot) => self.update_roots(Roots::Confirmed(slot)),
             E::Rooted(slot) => self.update_roots(Roots::Rooted(slot)),
             E::Finalized(slot) => self.update_roots(Roots::Finalized(slot)),
-            E::ClockMoved(slot) => self.announce_leaders(slot),
-            E::ClockHeld(delay) => {
-                self.gulfstream.postpone_expiry(delay);
-                self.announce_leaders(self.clock_slot(self.now));
-            }
+            E::RestartClock => self.clock.restart(self.now),
             E::FixSchedule(bank) => self.route_roots(roots::Effect::Rooted(bank)),
             E::Produce(input) => self.produce(input),
             E::Replay(input) => self.replay(input),
             E::Rejected(slot) => self.blame_sync_peer(slot),
-            E::Forgotten => self.prune_ledger_replay(),
-            E::Then(step) => self.consensus(Consensus::Step(step)),
-            E::Queue(step) => self.queue.push_back(Queued::Consensus(step)),
+            E::Dump(order) => self.queue.push_back(Queued::Dump(order)),
+            E::DumpNow(order) => self.dump(order),
         }
     }
 
@@ -94,24 +122,18 @@ impl Node {
                 sundog_ledger::put_led(&mut batch, slot);
                 self.storage.write_durably(batch, Awaited::Led(slot), &mut self.out);
             }
-            E::Record { slot, mixin } => {
-                let id = self.storage.ids.take();
-                self.consensus(Consensus::Record { id, slot, mixin });
+            E::Timed(took) => self.clock.note_batch(self.now, took, self.running_time),
+            E::NeedsFooter => {
+                if let Some(bank) = self.producer.block().and_then(|block| block.bank.as_ref())
+                    && let Some(footer) = self.consensus.footer(bank, self.now)
+                {
+                    self.produce(Produce::Seal(footer));
+                }
             }
-            E::Progress(progress) => self.consensus(Consensus::OurBlock(progress)),
-            E::Timed(took) => self.report_batch_time(took),
-            E::Completed(block) => self.complete_our_block(block),
-            E::Invalid { slot, why } => self.replay(Replay::Invalid { slot, why }),
-            E::Abandoned => {
-                self.consensus(Consensus::OurBlock(Progress::Abandoned));
-                self.produce(Produce::Flush);
-            }
-        }
-    }
-
-    fn report_batch_time(&mut self, took: Duration) {
-        if !self.slowdown.has_slowed(took, self.running_time) {
-            self.consensus(Consensus::Timed(took));
+            E::Completed(block) => self.replay(Replay::Insert(block)),
+            E::BlockId { slot, id } => self.replay(Replay::BlockId { slot, id }),
+            E::Abandoned { slot, why } => self.replay(Replay::Invalid { slot, why }),
+            E::Orphaned(slot) => self.replay(Replay::Clear(slot)),
         }
     }
 
@@ -139,7 +161,7 @@ impl Node {
             running_time: self.running_time,
             stakes,
         };
-        self.consensus(Consensus::BlockTimed(&block));
+        self.clock.note_block(&block, clock_view!(self));
     }
 
     fn route_replay(&mut self, effect: replay::Effect) {
@@ -176,7 +198,7 @@ impl Node {
             }
             E::Timed(slot, took) => {
                 self.producer.batcher.scheduler.replayed(self.now, slot, took);
-                self.report_batch_time(took);
+                self.clock.note_batch(self.now, took, self.running_time);
             }
             E::Dead(slot) => {
                 self.consensus(Consensus::Dead(slot));
@@ -195,13 +217,13 @@ impl Node {
 
     fn advance_ledger_replay(&mut self, slot: Slot) {
         if self.ledger_replay.block_done(self.now, slot, self.replayer.forks()) {
-            self.consensus(Consensus::LedgerReplayed);
+            self.tower(Tower::LedgerReplayed);
         }
     }
 
     fn prune_ledger_replay(&mut self) {
         if self.ledger_replay.prune(self.replayer.forks()) {
-            self.consensus(Consensus::LedgerReplayed);
+            self.tower(Tower::LedgerReplayed);
         }
     }
 
@@ -211,7 +233,7 @@ impl Node {
         step: impl FnOnce(&mut DuplicateProofs, &mut Checks, &mut Outbox<Proven>),
     ) {
         let out = Outbox::of(|out| step(&mut self.duplicate_proofs, &mut self.checks, out));
-        self.route(out, |node, Proven(slot)| node.consensus(Consensus::Duplicate(slot)));
+        self.route(out, |node, Proven(slot)| node.tower(Tower::Duplicate(slot)));
     }
 
     pub(super) fn update_roots(&mut self, input: Roots) {
@@ -271,7 +293,7 @@ impl Node {
         while let Some(info) = self.schedules.add_next(bank) {
             self.consensus(Consensus::Epoch(bank, info.epoch));
             self.announce_epoch(info);
-            self.consensus(Consensus::ScheduleExtended);
+            self.tower(Tower::ScheduleExtended);
         }
 
         let stakes = bank.current_epoch_stakes();

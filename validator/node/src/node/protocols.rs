@@ -2,7 +2,7 @@
 
 use super::{Node, Queued};
 use crate::{
-    consensus::ports::Input as Consensus,
+    consensus::{alpenglow::input::Input as Alpenglow, ports::Input as Consensus, tower::input::Input as Tower},
     job::{Done, Job, duplicate_proof::ProofCheck, replay::Tally},
     outbox::Outbox,
     ports::{Effect, Event, Input},
@@ -85,15 +85,16 @@ impl Node {
                 self.gulfstream(sundog_gulfstream::Input::BundleMessages { source, messages })
             }
             Input::SubmitBundle(submission) => self.gulfstream(sundog_gulfstream::Input::SubmitBundle(submission)),
-            Input::Vote { from, bytes } => self.consensus(Consensus::Message(from, &bytes)),
+            Input::Vote { from, bytes } => self.alpenglow(Alpenglow::Message(from, &bytes)),
             Input::Done(done) => self.route_result(done),
-            Input::Poh(effect) => self.consensus(Consensus::Poh(effect)),
+            Input::Poh(effect) => self.produce(Produce::Poh(effect)),
             Input::Durable { id } => match self.storage.awaited.remove(&id) {
                 Some(Awaited::Votes(id)) => self.consensus(Consensus::Saved(id)),
                 Some(Awaited::Led(slot)) => self.produce(Produce::Marked(slot)),
                 Some(Awaited::Root(slot)) => self.update_roots(Roots::Written(slot)),
                 Some(Awaited::Blocks) | None => {}
             },
+            Input::Notice(notice) => self.take_notice(notice),
             Input::Sync(input) => self.sync(input),
             Input::Snapshot { slot, hash } => {
                 let hashes = SnapshotHashes {
@@ -109,7 +110,7 @@ impl Node {
             Input::Stored { shreds } => {
                 let first = shreds.first().and_then(|shred| ShredView::read(shred).ok());
                 let slot = first.map_or(Slot::ZERO, |shred| shred.slot());
-                self.consensus(Consensus::Stored(slot));
+                self.tower(Tower::Stored(slot));
 
                 // Restore a duplicate proof that was stored with the block.
                 if let Ok(Some(proof)) = self.storage.ledger.duplicate(slot) {
@@ -206,8 +207,8 @@ impl Node {
                 last_in_slot,
             }),
             Done::Rooted { bank, batch } => self.update_roots(Roots::Computed { bank, batch }),
-            Done::Ballots(messages) => self.consensus(Consensus::VerifiedMessages(messages)),
-            Done::Signed { vote, signature } => self.consensus(Consensus::Signed(vote, signature)),
+            Done::Ballots(messages) => self.alpenglow(Alpenglow::VerifiedMessages(messages)),
+            Done::Signed { vote, signature } => self.alpenglow(Alpenglow::Signed(vote, signature)),
             Done::Numbered(_, done) => self.route_result(*done),
         }
     }
@@ -216,13 +217,13 @@ impl Node {
     fn observe_checked(&mut self, results: &[Result<VerifiedTransaction, DropReason>]) {
         self.counters.checked += results.len() as u64;
         for vote in results.iter().flatten().filter(|transaction| transaction.is_vote()) {
-            self.consensus(Consensus::DirectVote(vote.transaction()));
+            self.tower(Tower::DirectVote(vote.transaction()));
         }
     }
 
     /// Counts a verified vote, and offers it for our blocks.
     fn route_gossip_vote(&mut self, vote: &VersionedTransaction) {
-        self.consensus(Consensus::VerifiedVote(vote));
+        self.tower(Tower::VerifiedVote(vote));
 
         // Gulf Stream verifies every packet that it is given, even one that it then drops.
         if self.gulfstream.is_leading_soon() {
@@ -243,9 +244,9 @@ impl Node {
                 bytes,
             }),
             E::Peers(peers) => self.route_peers(&peers),
-            E::Vote { from, transaction } => self.consensus(Consensus::GossipVote(from, Box::new(transaction))),
+            E::Vote { from, transaction } => self.tower(Tower::GossipVote(from, Box::new(transaction))),
             E::Slots { from, slots } => {
-                self.consensus(Consensus::Announced(from, &slots));
+                self.tower(Tower::Announced(from, &slots));
                 self.turbine(sundog_turbine::Input::Announced { from, slots });
             }
             E::Duplicate {
@@ -290,13 +291,13 @@ impl Node {
         let is_first_supermajority = self.cluster.set_peers(Arc::clone(peers), self.config.identity, &stakes);
         // The clock of a new chain starts when the cluster is online, not when the first process is.
         if is_first_supermajority && self.tip() == self.config.first_slot {
-            self.consensus(Consensus::StartClock);
+            self.tower(Tower::ClusterOnline);
         }
         self.check_wait();
 
         let vote_address = |peer: &Peer| Some((peer.identity, self.gossip.alpenglow_socket(&peer.identity)?));
         let vote_addresses = peers.iter().filter_map(vote_address).collect_map();
-        self.consensus(Consensus::Peers(vote_addresses));
+        self.alpenglow(Alpenglow::Peers(vote_addresses));
     }
 
     /// Starts the clock when the wait after a hard fork ends.
@@ -307,7 +308,7 @@ impl Node {
         };
         self.out.push(Effect::Event(event));
         if self.cluster.wait.is_none() {
-            self.consensus(Consensus::StartClock);
+            self.tower(Tower::ClusterOnline);
         }
     }
 
@@ -373,7 +374,7 @@ impl Node {
             } => {
                 let is_first = first_index == ShredIndex::ZERO;
                 if is_first {
-                    self.consensus(Consensus::FirstBatch(slot, &batch));
+                    self.alpenglow(Alpenglow::FirstBatch(slot, &batch));
                 }
                 if !self.is_our_block(slot) {
                     self.replay(Replay::Batch {
@@ -394,7 +395,7 @@ impl Node {
                 ..
             } => {
                 self.storage.flush_slot(slot, &mut self.out);
-                self.consensus(Consensus::Arrived(slot));
+                self.alpenglow(Alpenglow::Arrived(slot));
 
                 let tally = Tally {
                     shreds,
@@ -409,12 +410,12 @@ impl Node {
                 };
                 self.replay(Replay::Arrived(slot, arrival));
             }
-            E::Fetched { block, outline, shreds } => self.consensus(Consensus::Fetched(block, &outline, &shreds)),
+            E::Fetched { block, outline, shreds } => self.alpenglow(Alpenglow::Fetched(block, &outline, &shreds)),
             E::Dead { slot, why } => self.replay(Replay::Invalid {
                 slot,
                 why: why.to_string(),
             }),
-            E::Ancestors { hashes, .. } => self.consensus(Consensus::Ancestors(&hashes)),
+            E::Ancestors { hashes, .. } => self.tower(Tower::Ancestors(&hashes)),
             E::Duplicate {
                 slot,
                 first,

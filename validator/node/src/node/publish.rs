@@ -58,7 +58,7 @@ impl Node {
             cluster_slot: self.cluster_slot(),
             highest_seen: self.highest_seen(),
             distance_slots: self.config.health_distance_slots,
-            slot_time: self.consensus.slot_time(),
+            slot_time: self.clock.slot_time(),
             is_replaying_ledger: self.ledger_replay.is_running(),
             is_stranded: self.sync.stranded.is_some_and(|lowest| self.highest_seen() >= lowest),
             awaits_supermajority: self.cluster.wait.is_some(),
@@ -96,8 +96,8 @@ impl Node {
             .map(Obstacle::hold)
             .collect();
         holds.extend(self.publisher.skips.hold());
-        holds.extend(self.consensus.slow_slots(chain, timeline));
-        holds.extend(queue_status.hold(self.consensus.slot_time(), &self.gulfstream));
+        holds.extend(self.clock.diagnosis(self.now, timeline));
+        holds.extend(queue_status.hold(self.clock.slot_time(), &self.gulfstream));
 
         View {
             identity: self.config.identity,
@@ -119,7 +119,7 @@ impl Node {
             cluster_slot: self.cluster_slot(),
             root: self.roots.local,
             highest_seen: self.highest_seen(),
-            clock_slot: self.consensus.elapsed_slot(chain),
+            clock_slot: self.clock.elapsed_slot(self.now, &self.schedules.leaders),
             peers: Arc::clone(&self.cluster.peers),
             leaders: Arc::new(self.schedules.leaders.clone()),
             health_distance_slots: self.config.health_distance_slots,

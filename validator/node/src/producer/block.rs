@@ -2,7 +2,8 @@
 
 use super::batch::{BATCH_TRANSACTIONS, Batch};
 use super::bundle::Winner;
-use super::ports::{Effect, ExecutedBatch, Out, ProducerView, Progress, Tick};
+use super::ports::{ExecutedBatch, Out, ProducerView};
+use super::tick_queue::Tick;
 use crate::{
     fee_payer::fee_payer_problem,
     job::{Job, replay::Tally},
@@ -14,6 +15,7 @@ use sundog_gulfstream::{DropReason, Gulfstream, Step, VerifiedTransaction, bundl
 use sundog_runtime::{Bank, Executed};
 use sundog_types::{
     Hash, Now, Slot, TickHeight,
+    alpenglow::Outline,
     entry::Entry,
     stages::{Stage, Stages},
 };
@@ -55,6 +57,17 @@ pub(crate) struct WorkingBlock {
     pub(crate) ticks: u64,
     pub(super) has_last_tick: bool,
     pub(super) contents: Contents,
+    /// `None` if the PoH recorder paces the block.
+    pub(super) timed: Option<WithoutPoh>,
+}
+
+/// What a block without Proof of History keeps instead.
+pub(super) struct WithoutPoh {
+    pub(super) ends: Now,
+    /// The hash of its last entry.
+    pub(super) last_hash: Hash,
+    /// Its parent, and its FEC sets so far. They make up the block id.
+    pub(super) outline: Outline,
 }
 
 /// An executed batch that waits for its entry.
@@ -162,25 +175,25 @@ impl WorkingBlock {
         }
     }
 
-    /// Asks for an entry for all of an executed bundle, or drops its result.
-    pub(super) fn record_bundle(
+    /// Accepts all of an executed bundle and returns its mixin, or drops its result.
+    pub(super) fn accept_bundle(
         &mut self,
         winner: Option<Winner>,
         batch: ExecutedBatch,
         pool: &mut Gulfstream,
         out: &mut Out,
-    ) {
+    ) -> Option<Hash> {
         self.winner = winner;
         if self.winner.is_some() {
-            self.record_batch(batch, pool, out);
+            self.accept_batch(batch, pool, out)
         } else {
             self.bank = Some(batch.bank);
-            out.push(Effect::Progress(Progress::Idle));
+            None
         }
     }
 
-    /// Reports the rejected transactions of an executed batch, and asks for an entry for the others.
-    pub(super) fn record_batch(&mut self, batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) {
+    /// Reports the rejected transactions of an executed batch, and returns the mixin of the others, if there are any.
+    pub(super) fn accept_batch(&mut self, batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) -> Option<Hash> {
         let ExecutedBatch {
             bank,
             transactions,
@@ -224,18 +237,15 @@ impl WorkingBlock {
         }
 
         if processed.is_empty() {
-            out.push(Effect::Progress(Progress::Idle));
-            return;
+            return None;
         }
-        out.push(Effect::Record {
-            slot: self.slot,
-            mixin: sundog_poh::mixin_of(&processed),
-        });
+        let mixin = sundog_poh::mixin_of(&processed);
         self.recording = Some(Recording {
             transactions,
             executed,
             rejections,
         });
+        Some(mixin)
     }
 
     /// Commits the batch, now that it is part of the hash chain, and returns its entry.
@@ -318,16 +328,10 @@ impl WorkingBlock {
         self.bank.take().expect("a block ends between two batches")
     }
 
-    pub(super) fn complete(
-        &mut self,
-        now: Now,
-        id: Option<Hash>,
-        last_root: Option<Hash>,
-        stages: &mut Stages,
-    ) -> NewBlock {
+    pub(super) fn complete(mut self, now: Now, last_root: Option<Hash>, stages: &mut Stages) -> NewBlock {
         let bank = self.bank.take().expect("its bank is frozen");
-        if let Some(id) = id {
-            bank.set_block_id(id);
+        if let Some(timed) = &self.timed {
+            bank.set_block_id(timed.outline.id());
         }
         for (at, transactions) in &self.recorded {
             stages.note(Stage::Block, now.since(*at), *transactions);

@@ -370,7 +370,7 @@ fn slot_of(set: &FecSet) -> Option<Slot> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Done, consensus::tower::entries::MISSING_SLOTS_MAX};
+    use crate::{Done, slot_clock::lap::MISSING_SLOTS_MAX};
     use proptest::prelude::*;
     use solana_keypair::Keypair;
     use solana_message::{Message, VersionedMessage, compiled_instruction::CompiledInstruction};

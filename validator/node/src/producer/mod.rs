@@ -1,10 +1,12 @@
-//! Block production: fills our block from Gulf Stream, and broadcasts it. Consensus decides when a block begins, on
-//! which parent, and when its time is up. [`sundog_scheduler`] decides what goes into each batch.
+//! Block production: fills our block from Gulf Stream, records it, and broadcasts it. Consensus says which slot to lead,
+//! and on which parent. [`sundog_scheduler`] decides what goes into each batch.
 //!
 //! ```text
-//!   Begin -> execute a batch -> Record -> commit -> ... -> last tick, or Seal -> freeze -> Complete
+//!   Begin -> execute a batch -> record -> commit -> ... -> last tick, or footer -> freeze -> Completed
 //!                                           +--> entries --> broadcast --> Turbine
 //! ```
+//!
+//! Under Tower BFT the PoH recorder paces a block, and under Alpenglow a timer does. Each has a file of its own.
 
 pub(crate) mod batch;
 mod batcher;
@@ -12,32 +14,39 @@ pub(crate) mod block;
 pub(crate) mod broadcast;
 mod bundle;
 mod early_end;
+mod paced_by_poh;
+mod paced_by_timer;
 pub(crate) mod ports;
 mod queue_status;
+mod recorder;
 #[cfg(test)]
 mod tests;
+mod tick_queue;
 
 use crate::{
+    config::Config,
     job::Job,
     ports::Event,
     replay::{
         progress::{Contents, Frozen},
-        slots::SLOTS_MAX,
+        slots::{SLOTS_MAX, Slots},
     },
 };
 use batch::ENTRY_BYTES_MAX;
 use batcher::Batcher;
-use block::WorkingBlock;
+use block::{WithoutPoh, WorkingBlock};
 use broadcast::{Broadcast, Position};
 use early_end::EarlyEnd;
-use ports::{Effect, ExecutedBatch, Input, Out, ProducerView, Progress, Tick};
+use ports::{Effect, ExecutedBatch, Input, LeaderSlot, Out, ProducerView};
+use recorder::Recorder;
 use sundog_gulfstream::Gulfstream;
+use sundog_poh::RecorderConfig;
 use sundog_runtime::Bank;
 use sundog_scheduler::SlotPlan;
-use sundog_turbine::Turbine;
+use sundog_turbine::{FecSet, Shredder, Turbine};
 use sundog_types::{
     Hash, Now, Slot,
-    alpenglow::Marker,
+    alpenglow::{BlockRef, Marker, Outline},
     bounded::{BoundedMap, Evict},
     entry::Entry,
     executed::ExecutedTransaction,
@@ -50,7 +59,7 @@ const UNCONFIRMED_SLOTS_MAX: u64 = 4;
 pub(crate) struct BlockProducer {
     /// The block that takes transactions.
     block: Option<WorkingBlock>,
-    /// The block that has ended, until consensus has seen it in the forks.
+    /// The block that has ended, until it joins the forks.
     freezing: Option<WorkingBlock>,
     /// The last slot that this run has begun.
     begun: Option<Slot>,
@@ -65,12 +74,11 @@ pub(crate) struct BlockProducer {
     pub(crate) batcher: Batcher,
     broadcast: Broadcast,
     early_end: EarlyEnd,
-    /// Set by fault injection.
-    pub(crate) is_disabled: bool,
+    recorder: Recorder,
 }
 
 impl BlockProducer {
-    pub(crate) fn new(led_before: Option<Slot>) -> Self {
+    pub(crate) fn new(led_before: Option<Slot>, recorder: RecorderConfig) -> Self {
         Self {
             block: None,
             freezing: None,
@@ -82,7 +90,7 @@ impl BlockProducer {
             batcher: Batcher::default(),
             broadcast: Broadcast::default(),
             early_end: EarlyEnd::default(),
-            is_disabled: false,
+            recorder: Recorder::new(recorder),
         }
     }
 
@@ -102,6 +110,19 @@ impl BlockProducer {
         self.block.is_some() || self.freezing.is_some()
     }
 
+    /// The slot of our last block, while the next one must wait for it.
+    pub(crate) fn producing(&self) -> Option<Slot> {
+        if self.is_busy() || self.broadcast.is_behind() {
+            self.begun
+        } else {
+            None
+        }
+    }
+
+    pub(crate) const fn recorder(&self) -> &Recorder {
+        &self.recorder
+    }
+
     pub(crate) const fn last_begun(&self) -> Option<Slot> {
         self.begun
     }
@@ -117,8 +138,8 @@ impl BlockProducer {
     }
 
     /// Why this node cannot produce a block in its leader slot, whatever consensus says.
-    pub(crate) fn obstacle(&self, slot: Slot, turbine: &Turbine) -> Option<&'static str> {
-        if self.is_disabled {
+    pub(crate) fn obstacle(&self, slot: Slot, config: &Config, turbine: &Turbine) -> Option<&'static str> {
+        if config.restrictions.skips_leader_slots {
             Some("has an injected fault")
         } else if self.broadcast.is_behind() {
             Some("is still broadcasting two earlier blocks")
@@ -142,56 +163,30 @@ impl BlockProducer {
 
     pub(crate) fn handle(&mut self, input: Input, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         match input {
-            Input::MarkLed(last) => {
-                if Some(last) > self.marking {
-                    self.marking = Some(last);
-                    out.push(Effect::MarkLed(last));
-                }
-            }
+            Input::MarkLed(last) => self.mark_led(last, out),
             Input::Marked(slot) => {
                 self.marked = self.marked.max(Some(slot));
                 self.flush(view, out);
             }
-            Input::Begin { slot, parent, ends } => {
-                let frozen = view.forks.get(parent).expect("consensus builds on a frozen block");
-                let length = frozen.bank.slot_time(slot).duration;
-                self.batcher.begin_block(slot, SlotPlan { parent, ends, length }, pool);
-                self.begin(slot, frozen, view, out);
-            }
-            Input::Header(parent) => {
-                self.broadcast.push_marker(Marker::Header(parent), 0);
-                self.flush(view, out);
-            }
-            Input::Ticks(ticks) => self.add_ticks(&ticks, view, pool, out),
-            Input::VirtualTick(ticks) => {
-                if let Some(block) = &mut self.block {
-                    block.pass_tick(ticks);
+            Input::Prepare { slot, parent } => {
+                let parent = view.forks.get(parent).expect("consensus builds on a frozen block");
+                if let Some(last) = self.recorder.prepare(slot, &parent.bank, view, out) {
+                    self.mark_led(last, out);
                 }
             }
+            Input::StopRecorder => self.recorder.stop(out),
+            Input::ClockWaited => self.recorder.note_clock_waited(),
+            Input::Begin(leader_slot) => self.begin(&leader_slot, view, pool, out),
+            // Even a block that begins after its deadline takes one batch.
+            Input::FirstBatch if self.is_paced_by_timer() => self.fill(view, pool, out),
+            Input::FirstBatch => self.follow_ticks(view, pool, out),
             Input::Fill => self.fill(view, pool, out),
-            Input::TimeUp => self.time_up(view, pool, out),
             Input::Executed(batch) => self.executed(*batch, view, pool, out),
-            Input::Recorded { num_hashes, hash } => self.recorded(num_hashes, hash, view, pool, out),
-            Input::Refused => self.refused(view.now, pool, out),
-            Input::Seal { footer, tick } => self.end(view.now, |bank| Job::Seal { bank, footer, tick }, pool, out),
-            Input::EndEarlyIfDue => {
-                self.early_end.note_confirmed(view);
-                if let Some(block) = &self.block
-                    && self.early_end.try_end(block, view, pool)
-                {
-                    out.push(Effect::Progress(Progress::EndEarly(block.slot)));
-                }
-            }
+            Input::Poh(output) => self.handle_poh(output, view, pool, out),
+            Input::Seal(footer) => self.seal(footer, view.now, pool, out),
+            Input::EndEarlyIfDue => self.end_early_if_due(view, pool, out),
             Input::Frozen(bank) => self.frozen(bank, view, out),
-            Input::Complete { id } => {
-                let block = self.freezing.as_mut().expect("only a frozen block is completed");
-                // Its last FEC set may be made before or after its bank is frozen.
-                let last_root = self.broadcast.last_root(block.slot);
-                let mut completed = block.complete(view.now, id, last_root, &mut pool.stages);
-                completed.tally.shreds = self.broadcast.data_shreds();
-                out.push(Effect::Completed(Box::new(completed)));
-            }
-            Input::Release => self.freezing = None,
+            Input::Complete => self.complete(view, pool, out),
             Input::Disown(slot) => {
                 self.disowned.insert(slot, ());
             }
@@ -203,14 +198,19 @@ impl BlockProducer {
                 shredder,
                 sets,
                 last_in_slot,
-            } => {
-                let slot = shredder.slot();
-                let roots = sets.iter().map(|set| set.root).collect();
-                self.broadcast.finish_job(shredder, sets, last_in_slot);
-                out.push(Effect::Progress(Progress::Shredded { slot, roots }));
+            } => self.shredded(shredder, sets, last_in_slot, view, out),
+            Input::Timeout => {
+                self.follow_timer(view, pool, out);
+                // An auction ends by the clock, so no input announces its bundles.
+                if self
+                    .block
+                    .as_ref()
+                    .is_some_and(|block| pool.bundles.auction.is_ready(block.slot))
+                {
+                    self.fill(view, pool, out);
+                }
                 self.flush(view, out);
             }
-            Input::Flush => self.flush(view, out),
         }
     }
 
@@ -219,10 +219,12 @@ impl BlockProducer {
             .block
             .as_ref()
             .and_then(|block| self.early_end.deadline(block, view, pool));
-        earliest(early_end, self.broadcast.poll_timeout())
+        let block_timeout = earliest(early_end, self.next_timer(view));
+        earliest(block_timeout, self.broadcast.poll_timeout())
     }
 
     pub(crate) fn check_invariants(&self) {
+        self.recorder.check_invariants();
         assert!(
             self.block.is_none() || self.freezing.is_none(),
             "two blocks are in production"
@@ -245,9 +247,24 @@ impl BlockProducer {
         }
     }
 
-    fn begin(&mut self, slot: Slot, frozen: &Frozen, view: &ProducerView<'_>, out: &mut Out) {
+    fn is_paced_by_timer(&self) -> bool {
+        self.block.as_ref().is_some_and(|block| block.timed.is_some())
+    }
+
+    fn mark_led(&mut self, last: Slot, out: &mut Out) {
+        if Some(last) > self.marking {
+            self.marking = Some(last);
+            out.push(Effect::MarkLed(last));
+        }
+    }
+
+    fn begin(&mut self, leader_slot: &LeaderSlot, view: &ProducerView<'_>, pool: &Gulfstream, out: &mut Out) {
+        let &LeaderSlot { slot, parent, ends, .. } = leader_slot;
+        let frozen = view.forks.get(parent).expect("consensus builds on a frozen block");
+        let length = frozen.bank.slot_time(slot).duration;
+        self.batcher.begin_block(slot, SlotPlan { parent, ends, length }, pool);
+
         let leader = view.config.identity;
-        let parent = frozen.bank.slot();
         self.begun = Some(slot);
         let bank = Box::new(Bank::child(&frozen.bank, slot, leader));
         let block = self.block.insert(WorkingBlock::new(view.now, bank));
@@ -276,21 +293,27 @@ impl BlockProducer {
             mine: true,
         });
         out.gulfstream(sundog_gulfstream::Input::Leading { slot: Some(slot) });
-    }
 
-    fn add_ticks(&mut self, ticks: &[Tick], view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
-        let block = self.block.as_mut().expect("ticks are added to a block in production");
-        for tick in ticks {
-            let entry = block.add_tick(tick, view.config.ticks_per_slot);
-            self.broadcast.push(view.now, entry, block.ticks, block.has_last_tick);
-        }
-
-        let is_over = block.has_last_tick && block.is_idle();
-        self.flush(view, out);
-        if is_over {
-            self.end(view.now, Job::Freeze, pool, out);
+        if frozen.bank.consensus().has_block_markers() {
+            let parent = BlockRef {
+                slot: parent,
+                id: frozen.bank.block_id().unwrap_or_default(),
+            };
+            block.timed = Some(WithoutPoh {
+                ends,
+                last_hash: frozen.bank.last_blockhash(),
+                outline: Outline {
+                    parent,
+                    roots: Vec::new(),
+                },
+            });
+            self.broadcast.push_marker(Marker::Header(parent), 0);
+            self.flush(view, out);
         } else {
-            self.fill(view, pool, out);
+            if leader_slot.is_early {
+                self.recorder.finish_slot(slot.saturating_sub(1), out);
+            }
+            self.recorder.begin_block(slot, &frozen.bank);
         }
     }
 
@@ -311,16 +334,13 @@ impl BlockProducer {
         }
     }
 
-    fn time_up(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+    /// The slot is over. The block takes a batch only if the scheduler still owes it one.
+    fn take_last_batch(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         let Some(block) = &mut self.block else { return };
         // No more ticks follow that a batch could wait for.
         block.pass_tick(block.ticks);
         self.batcher.scheduler.time_up();
-
         self.fill(view, pool, out);
-        if self.block.as_ref().is_some_and(WorkingBlock::is_idle) {
-            out.push(Effect::Progress(Progress::Filled));
-        }
     }
 
     fn executed(&mut self, mut batch: ExecutedBatch, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
@@ -328,51 +348,72 @@ impl BlockProducer {
             out.push(Effect::Timed(took));
         }
 
-        if let Some(block) = &mut self.block
-            && block.slot == batch.bank.slot()
-        {
-            block.register_ticks(&mut batch.bank);
-            if let Some(candidate) = block.bundle.take() {
-                let winner = bundle::settle(candidate, &batch, &mut pool.bundles.auction);
-                block.record_bundle(winner, batch, pool, out);
-                return;
-            }
-        }
-
-        // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.
-        // Those that it displaced must compete again now, or later arrivals would get the space whatever they pay.
-        if batch.executed.first_rejected().is_some() {
-            pool.give_back(std::mem::take(&mut batch.left));
-        }
-        match &mut self.block {
-            Some(block) if block.slot == batch.bank.slot() => block.record_batch(batch, pool, out),
+        let slot = batch.bank.slot();
+        let Some(block) = self.block.as_mut().filter(|block| block.slot == slot) else {
             // The block was abandoned in the meantime, and another may take its transactions.
-            _ => {
-                pool.give_back(batch.transactions);
-                pool.give_back(batch.left);
+            pool.give_back(batch.transactions);
+            pool.give_back(batch.left);
+            return;
+        };
+
+        block.register_ticks(&mut batch.bank);
+        let mixin = if let Some(candidate) = block.bundle.take() {
+            let winner = bundle::settle(candidate, &batch, &mut pool.bundles.auction);
+            block.accept_bundle(winner, batch, pool, out)
+        } else {
+            // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.
+            // Those that it displaced must compete again now, or later arrivals would get the space whatever they pay.
+            if batch.executed.first_rejected().is_some() {
+                pool.give_back(std::mem::take(&mut batch.left));
             }
+            block.accept_batch(batch, pool, out)
+        };
+
+        match mixin {
+            Some(mixin) if self.is_paced_by_timer() => self.record_at_once(&mixin, view, pool, out),
+            Some(mixin) => self.recorder.record(slot, mixin, out),
+            None => self.continue_block(view, pool, out),
         }
     }
 
-    fn recorded(&mut self, num_hashes: u64, hash: Hash, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+    /// Commits the batch that was recorded with these hashes, and broadcasts its entry.
+    fn commit_batch(
+        &mut self,
+        num_hashes: u64,
+        hash: Hash,
+        view: &ProducerView<'_>,
+        pool: &mut Gulfstream,
+        out: &mut Out,
+    ) {
         let Some(block) = &mut self.block else { return };
         let Some(entry) = block.commit_batch(view.now, num_hashes, hash, pool) else {
             return;
         };
         self.broadcast.push(view.now, entry, block.ticks, false);
         self.flush(view, out);
-        out.push(Effect::Progress(Progress::Idle));
+        self.continue_block(view, pool, out);
     }
 
-    fn refused(&mut self, now: Now, pool: &mut Gulfstream, out: &mut Out) {
-        let Some(block) = &mut self.block else { return };
-        if !block.cancel_batch(pool) {
+    /// Takes the next batch or ends the block, now that it is idle.
+    fn continue_block(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+        if self.is_paced_by_timer() {
+            self.follow_timer(view, pool, out);
+        } else {
+            self.follow_ticks(view, pool, out);
+        }
+    }
+
+    fn end_early_if_due(&mut self, view: &ProducerView<'_>, pool: &Gulfstream, out: &mut Out) {
+        self.early_end.note_confirmed(view);
+        let Some(block) = &self.block else { return };
+        if !self.early_end.try_end(block, view, pool) {
             return;
         }
-        if block.has_last_tick {
-            self.end(now, Job::Freeze, pool, out);
+
+        if block.timed.is_some() {
+            out.push(Effect::NeedsFooter);
         } else {
-            out.push(Effect::Progress(Progress::Idle));
+            self.recorder.finish_slot(block.slot, out);
         }
     }
 
@@ -408,7 +449,54 @@ impl BlockProducer {
             self.broadcast.push(view.now, tick, view.config.ticks_per_slot, true);
             self.flush(view, out);
         }
-        out.push(Effect::Progress(Progress::Frozen));
+    }
+
+    fn shredded(
+        &mut self,
+        shredder: Box<Shredder>,
+        sets: Vec<FecSet>,
+        last_in_slot: bool,
+        view: &ProducerView<'_>,
+        out: &mut Out,
+    ) {
+        let slot = shredder.slot();
+        if let Some(block) = self.block.as_mut().or(self.freezing.as_mut())
+            && block.slot == slot
+            && let Some(timed) = &mut block.timed
+        {
+            timed.outline.roots.extend(sets.iter().map(|set| set.root));
+        }
+
+        self.broadcast.finish_job(shredder, sets, last_in_slot);
+        // With block markers, the id is known before the block joins the forks.
+        if !view.forks.root_bank().consensus().has_block_markers()
+            && let Some(id) = self.broadcast.last_root(slot)
+        {
+            out.push(Effect::BlockId { slot, id });
+        }
+        self.flush(view, out);
+    }
+
+    /// Hands over our frozen block. A block with a footer waits for its last FEC set, which its id covers.
+    fn complete(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+        let Some(block) = &self.freezing else { return };
+        let last_root = self.broadcast.last_root(block.slot);
+        let is_ready = block.bank.is_some() && (block.timed.is_none() || last_root.is_some());
+        let Some(block) = self.freezing.take_if(|_| is_ready) else {
+            return;
+        };
+
+        if let Some(timed) = &block.timed
+            && !has_block(view.forks, timed.outline.parent)
+        {
+            self.disowned.insert(block.slot, ());
+            out.push(Effect::Orphaned(block.slot));
+            return;
+        }
+
+        let mut completed = block.complete(view.now, last_root, &mut pool.stages);
+        completed.tally.shreds = self.broadcast.data_shreds();
+        out.push(Effect::Completed(Box::new(completed)));
     }
 
     /// Abandons a block whose parent has left the forks: nobody will accept it, and its ticks could keep this node from
@@ -418,17 +506,26 @@ impl BlockProducer {
             return;
         };
         block.abandon(pool);
+        self.recorder.stop(out);
         self.broadcast.interrupt(view.config.ticks_per_slot);
 
         let timeline = view.forks.root_bank().cheats().timeline().cloned().unwrap_or_default();
         let parent = timeline.rpc_slot(block.parent);
         let why = format!("this node abandoned it: it builds on {parent}, and a different fork was rooted");
-        out.push(Effect::Invalid { slot: block.slot, why });
+        out.push(Effect::Abandoned { slot: block.slot, why });
         out.gulfstream(sundog_gulfstream::Input::Leading { slot: None });
-        out.push(Effect::Abandoned);
+        self.flush(view, out);
     }
 
     fn flush(&mut self, view: &ProducerView<'_>, out: &mut Out) {
         self.broadcast.flush(view.now, self.marked, view.config, out);
     }
+}
+
+/// Whether the forks still have this version of a block. A root that came without an id is final, so it matches any.
+fn has_block(forks: &Slots, block: BlockRef) -> bool {
+    let Some(frozen) = forks.get(block.slot) else {
+        return false;
+    };
+    frozen.bank.block_id().is_none_or(|id| id == block.id)
 }

@@ -4,15 +4,14 @@ use crate::{
     config::Config,
     outbox::Outbox,
     replay::{progress::NewBlock, slots::Slots},
+    slot_clock::SlotClock,
 };
 use std::time::Duration;
 use sundog_gulfstream::VerifiedTransaction;
+use sundog_poh::RecorderEffect;
 use sundog_runtime::{Bank, Executed};
 use sundog_turbine::{FecSet, Shredder};
-use sundog_types::{
-    Hash, Now, Slot, TickHeight,
-    alpenglow::{BlockRef, Footer},
-};
+use sundog_types::{Hash, Now, Slot, alpenglow::Footer, schedule::Leaders};
 
 /// What block production reads.
 pub(crate) struct ProducerView<'a> {
@@ -20,6 +19,8 @@ pub(crate) struct ProducerView<'a> {
     /// A clock for timing jobs, which stands still while the node is stalled.
     pub(crate) running_time: Duration,
     pub(crate) config: &'a Config,
+    pub(crate) clock: &'a SlotClock,
+    pub(crate) leaders: &'a Leaders,
     pub(crate) forks: &'a Slots,
     /// The root of this node's consensus, which events report.
     pub(crate) root: Slot,
@@ -30,10 +31,14 @@ pub(crate) struct ProducerView<'a> {
     pub(crate) vote_only_above: Slot,
 }
 
-pub(crate) struct Tick {
-    pub(crate) height: TickHeight,
-    pub(crate) num_hashes: u64,
-    pub(crate) hash: Hash,
+/// The block that consensus wants next.
+pub(crate) struct LeaderSlot {
+    pub(crate) slot: Slot,
+    pub(crate) parent: Slot,
+    /// When the block should end.
+    pub(crate) ends: Now,
+    /// Whether it begins ahead of the slot clock, so that the ticks of the skipped slots are needed at once.
+    pub(crate) is_early: bool,
 }
 
 /// A batch that is executed, but not yet committed.
@@ -50,44 +55,28 @@ pub(crate) enum Input {
     MarkLed(Slot),
     /// The mark is durable.
     Marked(Slot),
-    Begin {
+    /// Start the PoH recorder for this slot, unless it already ticks toward it.
+    Prepare {
         slot: Slot,
         parent: Slot,
-        /// When the block should end.
-        ends: Now,
     },
-    /// Open the block with a header that names its parent.
-    Header(BlockRef),
-    /// Add these ticks, then take a batch or, after the slot's last tick, end the block.
-    Ticks(Vec<Tick>),
-    /// This many ticks would have passed, in a block that has none.
-    VirtualTick(u64),
+    /// The slot clock has jumped, so the recorder's ticks are of no use.
+    StopRecorder,
+    /// The slot clock has waited.
+    ClockWaited,
+    Begin(LeaderSlot),
+    /// Take the first batch, now that Gulf Stream knows of the block.
+    FirstBatch,
     /// Take a batch, if the block is ready for one.
     Fill,
-    /// The slot is over. Take a batch only if the scheduler still owes one, and otherwise respond with
-    /// [`Progress::Filled`].
-    TimeUp,
     Executed(Box<ExecutedBatch>),
-    /// The response to [`Effect::Record`], with the new entry's hashes.
-    Recorded {
-        num_hashes: u64,
-        hash: Hash,
-    },
-    /// The response to [`Effect::Record`] if the slot was already over.
-    Refused,
-    /// End the block with a footer and a single tick.
-    Seal {
-        footer: Box<Footer>,
-        tick: Hash,
-    },
+    Poh(RecorderEffect),
+    /// The response to [`Effect::NeedsFooter`].
+    Seal(Box<Footer>),
     EndEarlyIfDue,
     Frozen(Box<Bank>),
-    /// Hand over the frozen block, with its id if that is not the Merkle root of its last FEC set.
-    Complete {
-        id: Option<Hash>,
-    },
-    /// Drop the frozen block, so that the next may begin.
-    Release,
+    /// Hand over our block if it is frozen and has its id.
+    Complete,
     /// Leave this slot to replay, even if we produced a block in it.
     Disown(Slot),
     /// Blocks have left the forks, perhaps our block's parent among them.
@@ -97,49 +86,24 @@ pub(crate) enum Input {
         sets: Vec<FecSet>,
         last_in_slot: bool,
     },
-    /// Shred and send what is due.
-    Flush,
+    Timeout,
 }
 
 pub(crate) enum Effect {
     /// Write the mark durably, then respond with [`Input::Marked`].
     MarkLed(Slot),
-    /// Mix a batch into the block's hash chain.
-    Record {
-        slot: Slot,
-        mixin: Hash,
-    },
-    Progress(Progress),
     /// A batch took this long to execute.
     Timed(Duration),
-    /// Add our block to the forks, then respond with [`Input::Release`].
+    /// Our block is ready to end with a footer. Respond with [`Input::Seal`].
+    NeedsFooter,
+    /// Add our block to the forks.
     Completed(Box<NewBlock>),
-    Invalid {
-        slot: Slot,
-        why: String,
-    },
-    /// Tell consensus that the block is gone, then respond with [`Input::Flush`].
-    Abandoned,
-}
-
-/// What consensus learns about our block, in order to pace it.
-pub(crate) enum Progress {
-    /// No batch is being executed or recorded any more.
-    Idle,
-    /// The block is idle and takes no more batches, so it can end.
-    Filled,
-    /// The block should end now, before its slot is over.
-    EndEarly(Slot),
-    /// A batch became FEC sets with these Merkle roots.
-    Shredded {
-        slot: Slot,
-        roots: Vec<Hash>,
-    },
-    /// Its bank is frozen, and it waits for [`Input::Complete`].
-    Frozen,
-    /// It was completed and released.
-    Released(Slot),
-    Abandoned,
+    /// The last FEC set of our block has this Merkle root. It may be made after the block has joined the forks.
+    BlockId { slot: Slot, id: Hash },
+    /// We have given up our block, because its parent has left the forks.
+    Abandoned { slot: Slot, why: String },
+    /// Our block's parent was replaced after the block had ended. Peers may still have the block.
+    Orphaned(Slot),
 }
 
 pub(crate) type Out = Outbox<Effect>;

@@ -25,24 +25,27 @@ impl Bench {
         assert!(fixture.forks.insert(empty_block(&fixture.forks, 1, 0)));
         let pool = Gulfstream::new(GulfstreamConfig::default(), fixture.config.identity, [7; 32]);
         let mut bench = Self {
+            producer: BlockProducer::new(None, fixture.boot.recorder()),
             fixture,
-            producer: BlockProducer::new(None),
             pool,
             effects: Vec::new(),
             sets_sent: 0,
         };
-        bench.give(Input::MarkLed(Slot::new(3)));
         bench.begin(2, 1);
         bench
     }
 
     fn begin(&mut self, slot: u64, parent: u64) {
         let ends = self.fixture.now.after(std::time::Duration::from_millis(400));
-        self.give(Input::Begin {
-            slot: Slot::new(slot),
-            parent: Slot::new(parent),
+        let slot = Slot::new(slot);
+        let parent = Slot::new(parent);
+        self.give(Input::Prepare { slot, parent });
+        self.give(Input::Begin(LeaderSlot {
+            slot,
+            parent,
             ends,
-        });
+            is_early: false,
+        }));
     }
 
     /// Takes the block's bank, as a job would.
@@ -53,12 +56,21 @@ impl Bench {
 
     /// Handles one input, and returns its jobs without running them.
     fn step(&mut self, input: Input) -> Vec<Job> {
-        let Fixture { now, config, forks, .. } = &self.fixture;
+        let Fixture {
+            now,
+            config,
+            clock,
+            schedules,
+            forks,
+            ..
+        } = &self.fixture;
         let root = forks.root();
         let view = ProducerView {
             now: *now,
             running_time: Default::default(),
             config,
+            clock,
+            leaders: &schedules.leaders,
             forks,
             root,
             confirmed: root,
@@ -104,42 +116,39 @@ fn result_of(job: Job) -> Input {
     }
 }
 
-/// All the ticks of slot 2.
-fn ticks() -> Input {
-    let end = TickHeight::end_of(Slot::new(2), 64);
-    let tick = |before| Tick {
-        height: end.saturating_sub(before),
-        num_hashes: 8,
-        hash: Hash::new_from_array([1; 32]),
-    };
-    Input::Ticks((0..64).rev().map(tick).collect())
-}
-
 #[test]
 fn a_block_freezes_after_its_last_tick_and_its_shreds_wait_for_the_mark() {
     let mut bench = Bench::new();
-    bench.give(ticks());
-    assert!(matches!(
-        bench.effects[..],
-        [Effect::MarkLed(_), .., Effect::Progress(Progress::Frozen)]
-    ));
+    let end = TickHeight::end_of(Slot::new(2), 64);
+    for before in (0..64).rev() {
+        bench.give(Input::Poh(sundog_poh::RecorderEffect::Tick {
+            generation: 0,
+            height: end.saturating_sub(before),
+            num_hashes: 8,
+            hash: Hash::new_from_array([1; 32]),
+        }));
+    }
+    let [Effect::MarkLed(last), ..] = bench.effects[..] else {
+        panic!("the slots are marked first")
+    };
+    assert!(bench.producer.freezing().is_some_and(|block| block.bank.is_some()));
     assert_eq!(bench.sets_sent, 0);
-    bench.give(Input::Marked(Slot::new(3)));
+    bench.give(Input::Marked(last));
     assert_eq!(bench.sets_sent, 1);
 
-    bench.give(Input::Complete { id: None });
+    assert!(bench.producer.is_busy(), "the block has not been handed over yet");
+    bench.give(Input::Complete);
     let Some(Effect::Completed(block)) = bench.effects.last() else {
         panic!("the block is handed over")
     };
     assert!(block.frozen.mine && block.frozen.block_id.is_some());
     assert_eq!(block.contents.entries.len(), 64);
-    assert!(bench.producer.is_busy(), "consensus has not seen it yet");
-    bench.give(Input::Release);
     assert!(!bench.producer.is_busy() && bench.producer.has_produced(Slot::new(2)));
+    assert!(last > Slot::new(2));
     assert_eq!(
         bench.producer.final_mark(),
         Some(Slot::new(2)),
-        "slot 3 was marked, but not begun"
+        "the later slots were marked, but not begun"
     );
 }
 
@@ -157,7 +166,7 @@ fn the_next_batch_is_shredded_as_soon_as_the_one_before_it_is_done() {
     }
     bench.producer.broadcast.push(now, Entry::default(), 64, true);
     let first = bench
-        .step(Input::Flush)
+        .step(Input::Timeout)
         .pop()
         .expect("the first batch is shredded at once");
     assert!(matches!(bench.step(result_of(first))[..], [Job::Shred(_)]));
@@ -171,7 +180,7 @@ fn a_block_on_a_pruned_parent_is_abandoned_and_its_late_batch_is_left_out() {
     assert!(forks.insert(empty_block(forks, 4, 0)));
     forks.set_root(Slot::new(4));
     bench.give(Input::Pruned);
-    assert!(matches!(bench.effects[..], [_, Effect::Invalid { slot, .. }, Effect::Abandoned] if slot == Slot::new(2)));
+    assert!(matches!(bench.effects[..], [_, Effect::Abandoned { slot, .. }, ..] if slot == Slot::new(2)));
 
     bench.begin(5, 4);
     let executed = Box::new(bank.execute(&[]));
@@ -256,6 +265,6 @@ fn a_transaction_that_a_rejected_one_displaced_does_not_wait_for_the_next_block(
 #[should_panic(expected = "slot 2 is led a second time")]
 fn leading_a_slot_of_an_earlier_run_violates_an_invariant() {
     let mut bench = Bench::new();
-    bench.producer = BlockProducer::new(Some(Slot::new(3)));
+    bench.producer = BlockProducer::new(Some(Slot::new(3)), bench.fixture.boot.recorder());
     bench.begin(2, 1);
 }

@@ -3,11 +3,11 @@
 //! This node may be a leader itself, which a provider's RPC node never is. So Gulf Stream is told to only forward a
 //! diverted transaction, and not to keep it for this node's own blocks.
 
-use crate::{Effect, Input};
+use crate::{Effect, Input, Notice};
 use bytes::Bytes;
 use std::net::SocketAddr;
 use sundog_faults::{Diversion, DiversionStep};
-use sundog_gulfstream::{Gulfstream, signature_of};
+use sundog_gulfstream::signature_of;
 use sundog_types::{Effects, Now, Pubkey, Signature, bounded::Recent};
 
 /// Transactions that are diverted at once. When it is full, the oldest diversion ends and its delayed copies are lost.
@@ -39,6 +39,8 @@ pub(crate) struct Diversions {
     due: Vec<Effect>,
     /// The same for bundles, which enter the node in that round.
     pub(super) due_bundles: Vec<Input>,
+    /// What the node must be told before its next input. One order or input makes at most three.
+    pub(super) notices: Vec<Notice>,
 }
 
 impl Default for Diversions {
@@ -47,13 +49,14 @@ impl Default for Diversions {
             diverted: Recent::new(DIVERTED_MAX),
             due: Vec::new(),
             due_bundles: Vec::new(),
+            notices: Vec::new(),
         }
     }
 }
 
 impl Diversions {
     /// Applies one step of a diversion.
-    pub(crate) fn obey(&mut self, Diversion { signature, step }: Diversion, gulfstream: &mut Gulfstream) {
+    pub(crate) fn obey(&mut self, Diversion { signature, step }: Diversion) {
         let mut entry = self.diverted.remove(&signature).unwrap_or_default();
         match step {
             DiversionStep::Lose | DiversionStep::Delay => {
@@ -81,11 +84,11 @@ impl Diversions {
                 entry.announced = entry.announced.saturating_sub(1);
             }
         }
-        self.store(signature, entry, gulfstream);
+        self.store(signature, entry);
     }
 
     /// Notes that RPC accepted a transaction. A send that no order announced gets through.
-    fn note_send(&mut self, packet: &[u8], gulfstream: &mut Gulfstream) {
+    fn note_send(&mut self, packet: &[u8]) {
         if self.diverted.is_empty() {
             return;
         }
@@ -97,13 +100,13 @@ impl Diversions {
             Some(left) => entry.announced = left,
             None => entry.fate = None,
         }
-        self.store(signature, entry, gulfstream);
+        self.store(signature, entry);
     }
 
     /// Fails or holds back a bundle from RPC if an order announced its first transaction. Returns any other input.
-    pub(super) fn admit(&mut self, input: Input, gulfstream: &mut Gulfstream) -> Option<Input> {
+    pub(super) fn admit(&mut self, input: Input) -> Option<Input> {
         if let Input::Submit { packet, .. } = &input {
-            self.note_send(packet, gulfstream);
+            self.note_send(packet);
         }
         let Input::SubmitBundle(bundle) = &input else {
             return Some(input);
@@ -123,26 +126,30 @@ impl Diversions {
         entry.announced -= 1;
         let admitted = match entry.fate.take() {
             Some(Fate::Lost) => {
-                gulfstream.bundles.forfeit(bundle);
+                self.notices.push(Notice::BundleLost(bundle.clone()));
                 None
             }
             Some(Fate::Delayed) => entry.bundle.replace(input),
             None => Some(input),
         };
-        self.store(signature, entry, gulfstream);
+        self.store(signature, entry);
         admitted
     }
 
     /// Puts an entry back, unless its diversion has ended and nothing of it is delayed.
-    fn store(&mut self, signature: Signature, entry: Diverted, gulfstream: &mut Gulfstream) {
-        gulfstream.set_forward_only(signature, entry.fate.is_some());
+    fn store(&mut self, signature: Signature, entry: Diverted) {
+        let is_set = entry.fate.is_some();
+        self.notices.push(Notice::ForwardOnly { signature, is_set });
         if entry.fate.is_none() && entry.delayed.is_empty() && entry.bundle.is_none() {
             return;
         }
         // Only the order of the notes matters here, not their time.
         if let Some((evicted, entry)) = self.diverted.note(Now::default(), signature, entry) {
             self.due_bundles.extend(entry.bundle);
-            gulfstream.set_forward_only(evicted, false);
+            self.notices.push(Notice::ForwardOnly {
+                signature: evicted,
+                is_set: false,
+            });
         }
     }
 
@@ -172,14 +179,10 @@ impl Diversions {
 #[cfg(test)]
 mod tests {
     use super::{DiversionStep::*, *};
-    use sundog_gulfstream::{
-        GulfstreamConfig,
-        bundles::{Status, Submission},
-    };
+    use sundog_gulfstream::bundles::Submission;
 
     struct Sender {
         diversions: Diversions,
-        gulfstream: Gulfstream,
     }
 
     fn packet(number: usize) -> Bytes {
@@ -188,21 +191,18 @@ mod tests {
 
     impl Sender {
         fn new() -> Self {
-            let gulfstream = Gulfstream::new(GulfstreamConfig::default(), Pubkey::default(), [0; 32]);
             Self {
                 diversions: Diversions::default(),
-                gulfstream,
             }
         }
 
         fn order(&mut self, number: usize, step: DiversionStep) {
             let signature = signature_of(&packet(number)).expect("it is long enough");
-            self.diversions
-                .obey(Diversion { signature, step }, &mut self.gulfstream);
+            self.diversions.obey(Diversion { signature, step });
         }
 
         fn send(&mut self, number: usize) {
-            self.diversions.note_send(&packet(number), &mut self.gulfstream);
+            self.diversions.note_send(&packet(number));
         }
 
         /// Whether a copy for this leader gets through.
@@ -255,7 +255,7 @@ mod tests {
 
     #[test]
     fn a_diverted_bundle_fails_or_enters_late_and_its_transaction_can_still_go_alone() {
-        for (step, status, late) in [(Lose, Some(&Status::Forfeited), 0), (Delay, None, 1)] {
+        for (step, lost, late) in [(Lose, Some(7), 0), (Delay, None, 1)] {
             let mut sender = Sender::new();
             sender.order(1, step);
             let admitted = [7, 8].map(|ticket| {
@@ -265,12 +265,13 @@ mod tests {
                     packets: vec![packet(1), packet(2)],
                     last_valid_block_height: None,
                 });
-                sender.diversions.admit(input, &mut sender.gulfstream).is_some()
+                sender.diversions.admit(input).is_some()
             });
-            assert_eq!(
-                (admitted, sender.gulfstream.bundles.statuses().get(&7)),
-                ([false, true], status)
-            );
+            let lost_ticket = sender.diversions.notices.iter().find_map(|notice| match notice {
+                Notice::BundleLost(bundle) => Some(bundle.ticket),
+                _ => None,
+            });
+            assert_eq!((admitted, lost_ticket), ([false, true], lost));
 
             sender.send(1);
             assert!(sender.forwards(1, 2) && sender.diversions.due_bundles.is_empty());

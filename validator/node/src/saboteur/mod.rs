@@ -1,17 +1,17 @@
 //! Makes a node misbehave, by changing what goes into it and what comes out. It stands between the node and whoever
 //! drives it, so a fault is the same code on a localnet and in the simulator.
 //!
-//! The methods that drive the node are in `node/sabotage.rs`. The code in this folder sees only a [`NodeView`] of it.
+//! The methods that drive the node are in `driver.rs`. The other files see only a [`NodeView`] of it.
 
 mod diversions;
+mod driver;
 mod flood;
 mod lag;
 mod malformed;
-pub(crate) mod omissions;
-pub(crate) mod slowdown;
 mod tampering;
 mod targets;
-pub(crate) mod view;
+mod view;
+mod withheld_votes;
 
 pub(crate) use tampering::BlockTampering;
 
@@ -22,7 +22,6 @@ use flood::Flooder;
 use lag::Lag;
 use std::time::Duration;
 use sundog_faults::{Fault, NodeFaults, Withheld};
-use sundog_gulfstream::Gulfstream;
 use sundog_turbine::{FecSet, Route, sync};
 use sundog_types::{
     Effects, HardForks, Now, Pubkey, Slot,
@@ -34,6 +33,7 @@ use sundog_types::{
 };
 use targets::Targets;
 use view::{Moment, NodeView};
+use withheld_votes::WithheldVotes;
 
 /// The most duplicate blocks whose recipients are remembered. For older slots, they get the original block too.
 const EQUIVOCATIONS_MAX: usize = 8;
@@ -48,9 +48,10 @@ pub struct Saboteur {
     tampering: Option<BlockTampering>,
     /// For each slot in which we equivocated, the peers that get the duplicate block instead of the original.
     duplicate_recipients: BoundedMap<Slot, Vec<Pubkey>>,
-    pub(crate) diversions: Diversions,
+    diversions: Diversions,
     flooder: Flooder,
     lag: Lag,
+    withheld_votes: WithheldVotes,
     /// The packets that were sent under a truncation fault.
     packets: usize,
 }
@@ -66,6 +67,7 @@ impl Default for Saboteur {
             diversions: Diversions::default(),
             flooder: Flooder::default(),
             lag: Lag::default(),
+            withheld_votes: WithheldVotes::default(),
             packets: 0,
         }
     }
@@ -84,20 +86,16 @@ impl Saboteur {
         self.tampering.as_ref().map(|tampering| tampering.slot)
     }
 
-    pub(crate) fn set_faults(&mut self, node_faults: NodeFaults, now: Now, slot_time: Duration) {
+    fn set_faults(&mut self, node_faults: NodeFaults, now: Now, slot_time: Duration) {
         self.targets = Targets::of(&node_faults);
         self.lag.set(node_faults.lag().unwrap_or_default(), slot_time);
         self.flooder.set(now, &node_faults);
+        self.withheld_votes.is_on = node_faults.has(&Fault::Withhold { what: Withheld::Votes });
         self.node_faults = node_faults;
     }
 
     /// Changes an input before the node sees it. Returns `None` to drop it.
-    pub(crate) fn tamper_with_input(
-        &mut self,
-        node: &NodeView<'_>,
-        mut input: Input,
-        out: &mut Effects<Effect>,
-    ) -> Option<Input> {
+    fn tamper_with_input(&mut self, node: &NodeView<'_>, mut input: Input, out: &mut Effects<Effect>) -> Option<Input> {
         match &mut input {
             // The members that did not get the duplicate block get the original.
             Input::Done(Done::Shredded { shredder, sets, .. })
@@ -123,27 +121,27 @@ impl Saboteur {
     }
 
     /// Holds an input back if it is diverted or the node lags. Returns the input that the node gets now, if any.
-    pub(crate) fn admit(&mut self, now: Now, input: Input, gulfstream: &mut Gulfstream) -> Option<Input> {
-        let input = self.diversions.admit(input, gulfstream)?;
+    fn admit(&mut self, now: Now, input: Input) -> Option<Input> {
+        let input = self.diversions.admit(input)?;
         self.lag.admit(now, input)
     }
 
     /// The next input that has been held back long enough.
-    pub(crate) fn release(&mut self, now: Now) -> Option<Input> {
+    fn release(&mut self, now: Now) -> Option<Input> {
         self.lag.release(now).or_else(|| self.diversions.due_bundles.pop())
     }
 
     /// When a fault next has something to do.
-    pub(crate) fn due(&self) -> Option<Now> {
+    fn due(&self) -> Option<Now> {
         earliest(self.flooder.due, self.lag.due())
     }
 
-    pub(crate) fn is_burst_due(&self, now: Now) -> bool {
+    fn is_burst_due(&self, now: Now) -> bool {
         self.flooder.due.is_some_and(|due| now.reached(due))
     }
 
     /// Sends the next burst of each flood.
-    pub(crate) fn flood(&mut self, node: &NodeView<'_>, moment: Moment, out: &mut Effects<Effect>) {
+    fn flood(&mut self, node: &NodeView<'_>, moment: Moment, out: &mut Effects<Effect>) {
         let peers = self
             .targets
             .among(node.peers, node.config.identity, &self.targets.members);
@@ -159,7 +157,7 @@ impl Saboteur {
     }
 
     /// Changes or drops the effects from index `from` on.
-    pub(crate) fn tamper_with_effects(&mut self, node: &NodeView<'_>, from: usize, out: &mut Effects<Effect>) {
+    fn tamper_with_effects(&mut self, node: &NodeView<'_>, from: usize, out: &mut Effects<Effect>) {
         let mut added = Vec::new();
         let is_dropped = |effect: &mut Effect| {
             match effect {
@@ -193,6 +191,7 @@ impl Saboteur {
         };
         out.extract_if(from.., is_dropped).for_each(drop);
         out.append(&mut added);
+        self.withheld_votes.apply(from, out);
     }
 
     fn gets_duplicate_instead(&self, peer: &Pubkey, shred: &[u8]) -> bool {

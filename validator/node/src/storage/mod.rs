@@ -17,7 +17,7 @@ use sundog_types::{
 /// The most rows removed from the ledger at each root: several blocks' worth, so that purging keeps up.
 const PURGE_MAX: usize = 4_096;
 
-/// Numbers writes, PoH records and replay attempts. They share one sequence, because recordings contain these numbers.
+/// Numbers durable writes and replay attempts.
 #[derive(Default)]
 pub(crate) struct Ids(u64);
 

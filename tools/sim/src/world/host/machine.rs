@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
-use sundog_node::{Boot, BootError, Effect, Input, Retention, Saboteur, SyncBounds, Timing, Voter};
+use sundog_node::{Boot, BootError, Effect, Input, Notice, Retention, Saboteur, SyncBounds, Timing, Voter};
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::{
@@ -70,6 +70,11 @@ impl Host {
                 ..usual
             },
             health_distance_slots: 32,
+            timing: Timing {
+                shares_machine: !self.process.setup.separate_hosts,
+                hashes_per_second: self.cpu.hashes_per_second(),
+            },
+            leads_without_vote: self.leads_without_vote,
             seed,
         }
     }
@@ -80,18 +85,7 @@ impl Host {
         let recorder = Recorder::new(boot.recorder());
         self.process.hashing.set_pace(boot.recorder());
         let signer = Arc::new(FakeRepairSigner::new(&self.identity, scheme));
-        let (mut node, mut effects) = boot.start(signer, self.faults.clock.read(now))?;
-        if self.leads_without_vote {
-            node.lead_without_vote();
-        }
-
-        let timing = Timing {
-            shares_machine: !self.process.setup.separate_hosts,
-            hashes_per_second: self.cpu.hashes_per_second(),
-        };
-        if timing != Timing::default() {
-            node.set_timing(timing, &mut effects);
-        }
+        let (node, effects) = boot.start(signer, self.faults.clock.read(now))?;
 
         self.node = Some(node);
         self.recorder = Some(recorder);
@@ -99,6 +93,13 @@ impl Host {
         self.faults.pause = None;
         self.faults.saboteur = Saboteur::default();
         Ok(effects)
+    }
+
+    /// Gives the node a notice, if it runs.
+    pub(crate) fn notify(&mut self, now: Now, notice: Notice) {
+        if let Some(node) = &mut self.node {
+            node.handle(self.faults.clock.read(now), Input::Notice(notice), &mut Vec::new());
+        }
     }
 
     /// Drops the process, and every write that is not durable.

@@ -16,7 +16,7 @@ use std::{
     sync::Arc,
 };
 use sundog_ledger::MemoryStore;
-use sundog_node::{Done, Effect, Event, transactions_batch};
+use sundog_node::{Done, Effect, Event, Notice, transactions_batch};
 use sundog_types::{
     Now, Slot,
     sign::Verifier,
@@ -90,19 +90,30 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
     let Some(start) = start else { return Ok(player.played) };
 
     let started = start.now.into();
-    let boot = start.boot(Arc::new(MemoizingStore(Arc::<MemoryStore>::clone(&player.store))))?;
+    let mut boot = start.boot(Arc::new(MemoizingStore(Arc::<MemoryStore>::clone(&player.store))))?;
+    let mut record = reader.read()?;
+    loop {
+        match record {
+            Some(Record::Timing(timing)) => boot.timing = timing.into(),
+            Some(Record::LeadWithoutVote) => boot.leads_without_vote = true,
+            _ => break,
+        }
+        record = reader.read()?;
+    }
+
     let signer = boot.signer();
     let (node, mut effects) = boot.start(signer, started)?;
     player.played.root = node.slots().root();
     player.verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
 
     let mut driven = Driven::new(node);
+    let mut round = Round::default();
     let ending = loop {
         for effect in effects.drain(..) {
             player.carry_out(effect)?;
         }
 
-        match reader.read()? {
+        match record {
             Some(Record::Round { now, faults, inputs }) => {
                 let now = Now::from(now);
                 player.played.clock_slot = driven.node.clock_slot(now);
@@ -118,25 +129,22 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
                     // The recording has the result of a job that this node did not start.
                     break Ending::Differs;
                 };
-                let round = Round {
-                    now,
-                    conduct: faults.map(Into::into),
-                    inputs,
-                };
+                round.now = now;
+                round.conduct = faults.map(Into::into);
+                round.inputs = inputs;
                 let outcome = reader.read()?;
-                if !player.step(&mut driven, round, outcome, &mut effects) {
+                if !player.step(&mut driven, &mut round, outcome, &mut effects) {
                     break Ending::Differs;
                 }
             }
-            Some(Record::Diversion(diversion)) => driven.saboteur.divert(&mut driven.node, diversion.into()),
-            Some(Record::Pause) => driven.node.note_pause(),
-            Some(Record::Entrypoints(addresses)) => driven.node.set_entrypoints(&addresses),
-            Some(Record::Timing(timing)) => driven.node.set_timing(timing.into(), &mut effects),
-            Some(Record::LeadWithoutVote) => driven.node.lead_without_vote(),
+            Some(Record::Diversion(diversion)) => round.diversions.push(diversion.into()),
+            Some(Record::Pause) => round.notices.push(Notice::Paused),
+            Some(Record::Entrypoints(addresses)) => round.notices.push(Notice::Entrypoints(addresses)),
             Some(Record::Full) => break Ending::Full,
-            Some(Record::Row(..) | Record::Start(_) | Record::Outcome { .. }) => bail!("it is damaged"),
+            Some(_) => bail!("it is damaged"),
             None => break Ending::End,
         }
+        record = reader.read()?;
     };
     Ok(Played {
         ending,
@@ -146,8 +154,8 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
 
 impl Player {
     /// Takes the node through a round, and returns whether its effects match the recorded `outcome`.
-    fn step(&self, driven: &mut Driven, mut round: Round, outcome: Option<Record>, effects: &mut Vec<Effect>) -> bool {
-        let step = || driven.step(&mut round, effects);
+    fn step(&self, driven: &mut Driven, round: &mut Round, outcome: Option<Record>, effects: &mut Vec<Effect>) -> bool {
+        let step = || driven.step(round, effects);
         let Some(Record::Outcome {
             reads,
             digest: expected,

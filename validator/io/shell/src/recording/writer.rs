@@ -12,12 +12,10 @@ use bytes::Bytes;
 use std::{
     fs::{self, File},
     io::{Seek as _, Write as _},
-    net::SocketAddr,
     path::{Path, PathBuf},
     sync::Arc,
 };
-use sundog_faults::Diversion;
-use sundog_node::{Boot, Done, Effect, Input, Job, Timing};
+use sundog_node::{Boot, Done, Effect, Input, Job, Notice};
 use sundog_storage::disk;
 use sundog_types::{Now, compact::CompactSort, store::Space};
 
@@ -79,6 +77,10 @@ impl Writer {
             })?;
         }
         writer.write(&Record::Start(Box::new(Start::of(boot, now))));
+        if boot.leads_without_vote {
+            writer.write(&Record::LeadWithoutVote);
+        }
+        writer.write(&Record::Timing(boot.timing.into()));
         boot.store = Arc::new(MemoizingStore(Arc::clone(&boot.store)));
         Ok(writer)
     }
@@ -120,44 +122,22 @@ impl Writer {
         }
     }
 
-    /// Diverts a transaction from the next round on, and records that.
-    pub(crate) fn divert(&mut self, driven: &mut Driven, diversion: Diversion) {
-        self.write(&Record::Diversion(diversion.into()));
-        driven.saboteur.divert(&mut driven.node, diversion);
-    }
-
-    /// Tells the node that the user has paused it, and records that.
-    pub(crate) fn note_pause(&mut self, driven: &mut Driven) {
-        self.write(&Record::Pause);
-        driven.node.note_pause();
-    }
-
-    /// Gives the node new entrypoints, and records that.
-    pub(crate) fn set_entrypoints(&mut self, driven: &mut Driven, addresses: Vec<SocketAddr>) {
-        driven.node.set_entrypoints(&addresses);
-        self.write(&Record::Entrypoints(addresses));
-    }
-
-    /// Tells a new node about its machine and whether it leads without a vote, and records that.
-    pub(crate) fn configure(
-        &mut self,
-        driven: &mut Driven,
-        timing: Timing,
-        leads_without_vote: bool,
-        effects: &mut Vec<Effect>,
-    ) {
-        if leads_without_vote {
-            self.write(&Record::LeadWithoutVote);
-            driven.node.lead_without_vote();
-        }
-        self.write(&Record::Timing(timing.into()));
-        driven.node.set_timing(timing, effects);
-    }
-
     /// Takes a node through a round, and records it. `effects` must be empty.
     pub fn step(&mut self, driven: &mut Driven, round: &mut Round, effects: &mut Vec<Effect>) {
         if self.file.is_none() {
             return driven.step(round, effects);
+        }
+
+        for notice in &round.notices {
+            match notice {
+                Notice::Paused => self.write(&Record::Pause),
+                Notice::Entrypoints(addresses) => self.write(&Record::Entrypoints(addresses.clone())),
+                // A replay parses the shreds itself, and its saboteur makes the others from the recorded faults.
+                _ => {}
+            }
+        }
+        for &diversion in &round.diversions {
+            self.write(&Record::Diversion(diversion.into()));
         }
 
         let inputs = round.inputs.iter().filter_map(inputs::Input::of).collect();

@@ -4,12 +4,11 @@
 //! frozen, fetches by id what is missing on the way, and swaps versions from the bottom up. A version that is swapped
 //! out stays in the ledger as an alternate, because this node may have voted for it and be the only one to have it.
 
-use super::step::AlpenglowStep;
 use crate::{
     consensus::{
         chain_view::ChainView,
         cluster_votes::ClusterVotes,
-        ports::{Effect, Out, Step},
+        ports::{Effect, Out},
     },
     producer::ports::Input as Produce,
     replay::{Input as Replay, slots::Block},
@@ -24,7 +23,7 @@ use sundog_types::{
     compact::CompactCollect,
     shred::Shred,
 };
-use sundog_votor::{Input, Votor, window_of};
+use sundog_votor::{Votor, window_of};
 
 /// The most slots, alternates and final blocks above the root that are remembered. When full, the highest is evicted,
 /// and is fetched or proven again when the node gets there.
@@ -133,14 +132,10 @@ impl BlockFetcher {
         }
     }
 
-    /// Computes the id of a block that has all its shreds.
-    pub(super) fn arrived(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
-        let Some(received) = self.received.get_mut(&slot) else {
-            return;
-        };
-        let Some(roots) = chain.turbine.set_roots(slot) else {
-            return;
-        };
+    /// Computes the id of a block that has all its shreds. Returns the block and the parent that it names.
+    pub(super) fn arrived(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) -> Option<(BlockRef, BlockRef)> {
+        let received = self.received.get_mut(&slot)?;
+        let roots = chain.turbine.set_roots(slot)?;
         let outline = Outline {
             parent: received.parent,
             roots,
@@ -149,13 +144,12 @@ impl BlockFetcher {
         received.block = Some(block);
 
         out.write(|batch| sundog_ledger::put_outline(batch, slot, &outline));
-        report_parent(block, outline.parent, chain, out);
+        Some((block, outline.parent))
     }
 
-    pub(super) fn add_alternate(&mut self, block: BlockRef, parent: BlockRef, chain: &ChainView<'_>, out: &mut Out) {
+    pub(super) fn add_alternate(&mut self, now: Now, block: BlockRef, parent: BlockRef) {
         self.alternates.insert(block, parent);
-        self.wake(chain.now);
-        report_parent(block, parent, chain, out);
+        self.wake(now);
     }
 
     /// Checks a replayed block against its header and its footer, and gives its bank the block id.
@@ -177,7 +171,7 @@ impl BlockFetcher {
     }
 
     /// Replays what it can on the way to the block that the node needs most, then requests the rest.
-    pub(super) fn search_if_due(&mut self, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
+    pub(super) fn search_if_due(&mut self, votor: &Votor, votes: &ClusterVotes, chain: &ChainView<'_>, out: &mut Out) {
         if !self.due.is_some_and(|due| chain.now.reached(due)) {
             return;
         }
@@ -190,15 +184,11 @@ impl BlockFetcher {
         if missing != self.missing.map(|(block, _)| block) {
             self.missing = missing.map(|block| (block, chain.now));
         }
-
-        let step = AlpenglowStep::Request {
-            is_behind: needed.is_some(),
-        };
-        out.push(Effect::Then(Step::Alpenglow(step)));
+        self.request(needed.is_some(), votes, chain, out);
     }
 
     /// Requests the blocks that are still missing, by id or through ordinary repair.
-    pub(super) fn request(&mut self, is_behind: bool, votes: &ClusterVotes, chain: &ChainView<'_>, out: &mut Out) {
+    fn request(&mut self, is_behind: bool, votes: &ClusterVotes, chain: &ChainView<'_>, out: &mut Out) {
         // Votor's requests are fetched by id until they are here.
         let (arrived, mut fetches): (Vec<BlockRef>, _) =
             self.wanted.keys().partition(|block| self.parent_of(**block).is_some());
@@ -366,19 +356,7 @@ impl BlockFetcher {
             && chain.turbine.length(slot) == Some(shreds.len() as u32)
         {
             out.write(|batch| sundog_ledger::put_alternate(batch, block, &Outline { parent, roots }, &shreds));
-            self.add_alternate(block, parent, chain, out);
+            self.add_alternate(chain.now, block, parent);
         }
     }
-}
-
-/// Tells Votor a block's parent. Votor knows a frozen root without an id under the default id, whatever id the child's
-/// header names.
-fn report_parent(block: BlockRef, named: BlockRef, chain: &ChainView<'_>, out: &mut Out) {
-    let parent = if chain.is_frozen(named) {
-        chain.frozen_block(named.slot).unwrap_or(named)
-    } else {
-        named
-    };
-    let step = AlpenglowStep::Input(Box::new(Input::Parent { block, parent }));
-    out.push(Effect::Then(Step::Alpenglow(step)));
 }

@@ -1,11 +1,11 @@
-//! Alpenglow in the node: connects [`sundog_votor`] to blocks, peers and the leader's clock.
+//! Alpenglow in the node: connects [`sundog_votor`] to blocks and peers.
 
 mod block_fetcher;
+pub(crate) mod input;
 mod leader;
 mod obstacles;
 pub(crate) mod report;
 pub(crate) mod start;
-pub(crate) mod step;
 mod successors;
 mod transport;
 
@@ -14,24 +14,27 @@ pub(crate) use sundog_votor::Votor;
 use super::{
     chain_view::{ChainView, Origin},
     cluster_votes::{ClusterVotes, Lag},
-    ports::{Effect, Input, OurVote, Out, Phase, Step},
+    ports::{self, Effect, LeaderStep, Out},
     report::Report,
-    slow_block_wait::{ClockReading, SlowBlockWait},
 };
-use crate::{job::Job, ports::Event, producer::ports::Progress, stalls::Passed};
+use crate::{
+    job::Job,
+    ports::Event,
+    slot_clock::view::{Expected, Timeouts},
+};
 use block_fetcher::BlockFetcher;
-use leader::{Clock, Leader};
+use input::Input;
+use leader::Leader;
 use report::AlpenglowReport;
 use start::Startup;
 use std::{sync::Arc, time::Duration};
-use step::AlpenglowStep;
 use sundog_runtime::Bank;
 use sundog_types::{
     Epoch, Machine as _, Now, Pubkey, Slot, StakeThreshold,
-    alpenglow::{Claim, Keypair, Message, Rank, Ranks, Vote},
+    alpenglow::{BlockRef, Claim, Footer, Keypair, Message, Rank, Ranks, Vote},
     machine::earliest,
 };
-use sundog_votor::{EpochRanks, HistoryError, Input as I, window_of};
+use sundog_votor::{Effect as VotorEffect, EpochRanks, HistoryError, Input as VotorInput, window_of};
 use transport::{DropReason, Transport, nearest_ranks};
 
 /// After a whole cluster has restarted, the window that was open is skipped this soon. Its leader may not lead it again.
@@ -42,7 +45,6 @@ const BACKOFF_AFTER_SLOTS: u64 = 24;
 const BACKOFF_DOUBLING_SLOTS: u64 = 8;
 const BACKOFF_DOUBLINGS_MAX: u64 = 10;
 
-/// Votor, with blocks that are paced by the leader's own clock.
 pub(crate) struct Alpenglow {
     pub(crate) votor: Votor,
     /// The BLS keys of all authorized voters that the node has.
@@ -51,8 +53,6 @@ pub(crate) struct Alpenglow {
     transport: Transport,
     pub(super) blocks: BlockFetcher,
     leader: Leader,
-    clock: Clock,
-    pub(super) slow_block_wait: SlowBlockWait,
     votes: ClusterVotes,
     /// The newest block that this node notarized, or replayed while it did not vote.
     tip: Slot,
@@ -61,23 +61,17 @@ pub(crate) struct Alpenglow {
 
 impl Alpenglow {
     /// Restores Votor from the vote history. Also returns the slot of its last vote.
-    pub(crate) fn restore(origin: &Origin<'_>, slot_time: Duration) -> Result<(Self, Option<Slot>), HistoryError> {
+    pub(crate) fn restore(origin: &Origin<'_>) -> Result<(Self, Option<Slot>), HistoryError> {
         let (votor, startup) = start::restore(origin)?;
         let last_vote = votor.history().votes().next_back().map(|vote| vote.slot());
         let voters = origin.config.voter.iter().flat_map(|voter| &voter.keys);
         let this = Self {
-            clock: Clock {
-                slot: votor.current(),
-                since: origin.config.started,
-                slot_time,
-            },
             votor,
             keys: voters.map(|key| Arc::new(Keypair::derive(&**key))).collect(),
             startup,
             transport: Transport::default(),
             blocks: BlockFetcher::new(),
             leader: Leader::default(),
-            slow_block_wait: SlowBlockWait::default(),
             votes: ClusterVotes::default(),
             tip: origin.root.slot(),
             finalized_at: origin.config.started,
@@ -85,13 +79,15 @@ impl Alpenglow {
         Ok((this, last_vote))
     }
 
-    pub(super) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
+    pub(super) fn handle_common(&mut self, input: ports::Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
+        use ports::Input;
         let now = chain.now;
         match input {
             Input::Start => {
-                queue(std::mem::take(&mut self.startup.restored), out);
+                let restored = std::mem::take(&mut self.startup.restored);
+                self.apply(restored, chain, out);
                 if let Some(hard_fork) = self.startup.pending_hard_fork {
-                    self.feed(now, I::AbstainThrough(hard_fork), out);
+                    self.feed(VotorInput::AbstainThrough(hard_fork), chain, out);
                 }
             }
             Input::Resumed => {
@@ -99,12 +95,6 @@ impl Alpenglow {
                 self.votor.expire_early(open.end, now.after(RESUME_TIMEOUT));
             }
             Input::Epoch(bank, epoch) => self.add_epoch(bank, epoch, chain, out),
-            Input::FirstBatch(slot, batch) => self.blocks.first_batch(now, slot, batch),
-            Input::Arrived(slot) => self.blocks.arrived(slot, chain, out),
-            Input::Fetched(block, outline, shreds) => {
-                out.write(|batch| sundog_ledger::put_alternate(batch, block, outline, shreds));
-                self.blocks.add_alternate(block, outline.parent, chain, out);
-            }
             Input::Frozen(frozen) => self.frozen(&frozen.bank, chain, out),
             Input::Dead(_) => self.blocks.wake(now),
             Input::Offered { from, slot, shreds } => {
@@ -118,61 +108,113 @@ impl Alpenglow {
                 out.push(Effect::Confirmed(chain.forks.root()));
                 self.blocks.set_root(chain.forks.root());
             }
+            Input::Saved(id) => self.feed(VotorInput::Saved { id }, chain, out),
+            Input::ClockWaited(delay) => self.votor.postpone(delay),
+            Input::Timeout => {
+                let mut effects = Vec::new();
+                self.votor.handle_timeout(now, &mut effects);
+                self.apply(effects, chain, out);
+            }
+            Input::Maintain => self.votes.track_lag(now, chain.clock.slot_time(), chain.forks),
+        }
+    }
+
+    pub(crate) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
+        let now = chain.now;
+        match input {
+            Input::FirstBatch(slot, batch) => self.blocks.first_batch(now, slot, batch),
+            Input::Arrived(slot) => {
+                if let Some((block, parent)) = self.blocks.arrived(slot, chain, out) {
+                    self.report_parent(block, parent, chain, out);
+                }
+            }
+            Input::Fetched(block, outline, shreds) => {
+                out.write(|batch| sundog_ledger::put_alternate(batch, block, outline, shreds));
+                self.blocks.add_alternate(now, block, outline.parent);
+                self.report_parent(block, outline.parent, chain, out);
+            }
+
             Input::Message(from, bytes) => {
                 self.votes.last_message = Some(now);
                 if let Err(reason) = self.receive(from, bytes, chain) {
                     reason.count(out);
                 }
             }
-            Input::VerifiedMessages(messages) => self.transport.verified(now, messages, &self.votor, out),
-            Input::Peers(ports) => self.transport.set_peers(&ports, &self.votor, chain, out),
-            Input::Cast(OurVote::Alpenglow(vote)) => self.sign(vote, chain, out),
+            Input::VerifiedMessages(messages) => {
+                for input in self.transport.verified(now, messages, &self.votor, out) {
+                    self.feed(input, chain, out);
+                }
+            }
             Input::Signed(vote, signature) => {
                 let signature = *signature;
-                self.feed(now, I::Signed { vote, signature }, out);
+                self.feed(VotorInput::Signed { vote, signature }, chain, out);
             }
-            Input::Saved(id) => self.feed(now, I::Saved { id }, out),
-            Input::Record { mixin, .. } => self.leader.record(&mixin, out),
-            Input::OurBlock(Progress::Idle) | Input::LeaderTimeout => {
-                self.leader.pace(self.clock.tick(chain), &self.votor, chain, out)
-            }
-            Input::OurBlock(Progress::EndEarly(_) | Progress::Filled) => self.leader.seal(&self.votor, chain, out),
-            Input::OurBlock(Progress::Shredded { slot, roots }) => self.leader.shredded(slot, roots),
-            Input::OurBlock(Progress::Abandoned) => self.leader.abandon(),
-            Input::TimePassed(passed) => self.postpone_clock(passed, chain, out),
-            Input::Timed(took) => self.slow_block_wait.note_batch(now, took),
-            Input::BlockTimed(block) => self.slow_block_wait.note_block(block, self.clock.slot_time, chain),
-            Input::Timeout => {
-                let mut effects = Vec::new();
-                self.votor.handle_timeout(now, &mut effects);
-                queue(effects, out);
-            }
-            Input::Maintain => self.votes.track_lag(now, self.clock.slot_time, chain.forks),
-            Input::Phase(phase) => self.phase(phase, chain, out),
-            Input::Step(Step::Alpenglow(step)) => self.step(step, chain, out),
-
-            // Votes are not transactions, and there is no Proof of History.
-            Input::GossipVote(..) | Input::VerifiedVote(_) | Input::DirectVote(_) | Input::ScheduleExtended => {}
-            Input::StartClock | Input::Poh(_) | Input::HashRate => {}
-            Input::Cast(OurVote::Tower(_)) | Input::Step(Step::Tower(_)) => {}
-            // Certificates say which blocks count, whatever peers or the ledger hold.
-            Input::Duplicate(_) | Input::Ancestors(_) | Input::Announced(..) | Input::Stored(_) => {}
-            // The phases read these from the chain view.
-            Input::LedgerReplayed | Input::OurBlock(Progress::Frozen | Progress::Released(_)) => {}
+            Input::Peers(ports) => self.transport.set_peers(&ports, &self.votor, chain, out),
         }
     }
 
-    pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
-        let mut deadline = earliest(self.votor.poll_timeout(), self.transport.poll_timeout());
-        deadline = earliest(deadline, self.blocks.due);
-        earliest(deadline, self.leader.poll_timeout(self.clock.tick(chain), chain))
+    /// Does what depends on the whole outcome of an input: starts or pauses voting, and requests blocks and checks.
+    pub(super) fn end_input(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        match self.startup.update(&self.votor, chain) {
+            Some(true) => {
+                self.check_history(chain.forks.newest_bank(), chain, out);
+                out.push(Effect::RestartClock);
+                self.feed(VotorInput::Start, chain, out);
+            }
+            Some(false) => self.feed(VotorInput::Pause, chain, out),
+            None => {}
+        }
+
+        self.blocks.search_if_due(&self.votor, &self.votes, chain, out);
+        self.transport.verify_waiting(&self.votor, chain, out);
+    }
+
+    pub(super) fn poll_leader(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<LeaderStep> {
+        let slot = self.votor.current();
+        if slot != chain.clock.origin().slot {
+            self.votor.postpone(backoff(slot, self.votor.finalized().slot, chain));
+            return Some(LeaderStep::Enter {
+                slot,
+                limit: self.clock_limit(),
+            });
+        }
+
+        let may_repeat_block = chain.is_leader(slot) && self.votes.may_repeat_block(slot, chain);
+        if self.startup.is_voting && !may_repeat_block {
+            self.leader.plan_window(&self.votor, chain, out);
+        }
+        self.leader.next_block(&self.votor, chain).map(LeaderStep::Begin)
+    }
+
+    /// No later window can begin before certificates say so.
+    pub(super) fn clock_limit(&self) -> Slot {
+        window_of(self.votor.current()).end
+    }
+
+    pub(super) fn footer(&self, bank: &Bank, now: Now) -> Box<Footer> {
+        leader::footer(bank, &self.votor, now)
+    }
+
+    pub(super) fn expected(&self, chain: &ChainView<'_>) -> Expected<'_> {
+        let tip = self.tip(chain);
+        Expected {
+            tip,
+            open: self.votor.current().max(tip.next()),
+            timeouts: Some(&self.votor),
+            is_saving_slots: false,
+            awaits_hashes_since: None,
+        }
+    }
+
+    pub(super) fn poll_timeout(&self, _chain: &ChainView<'_>) -> Option<Now> {
+        let voting = earliest(self.votor.poll_timeout(), self.transport.poll_timeout());
+        earliest(voting, self.blocks.due)
     }
 
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
         self.votor.check_invariants();
-        self.leader.check_invariants(chain);
         assert!(
-            self.clock.slot <= self.votor.current(),
+            chain.clock.origin().slot <= self.votor.current(),
             "the clock is ahead of the certificates"
         );
     }
@@ -180,21 +222,6 @@ impl Alpenglow {
     pub(super) fn tip(&self, chain: &ChainView<'_>) -> Slot {
         let descends_from_root = chain.forks.ancestor_not_above(self.tip, chain.root) == Some(chain.root);
         if descends_from_root { self.tip } else { chain.root }
-    }
-
-    /// No later window can begin before certificates say so.
-    pub(super) fn clock_slot(&self, now: Now, _chain: &ChainView<'_>) -> Slot {
-        self.elapsed_slot(now).min(window_of(self.clock.slot).end)
-    }
-
-    pub(super) fn elapsed_slot(&self, now: Now) -> Slot {
-        let elapsed_slots = now.since(self.clock.since).as_micros() / self.clock.slot_time.as_micros().max(1);
-        let elapsed_slots = u64::try_from(elapsed_slots).unwrap_or(u64::MAX);
-        self.clock.slot.saturating_add(elapsed_slots)
-    }
-
-    pub(super) const fn slot_time(&self) -> Duration {
-        self.clock.slot_time
     }
 
     pub(super) const fn votes(&self) -> &ClusterVotes {
@@ -209,87 +236,63 @@ impl Alpenglow {
         Report::Alpenglow(AlpenglowReport::new(&self.votor, chain.forks))
     }
 
-    fn step(&mut self, step: AlpenglowStep, chain: &ChainView<'_>, out: &mut Out) {
-        match step {
-            AlpenglowStep::Input(input) => self.feed(chain.now, *input, out),
-            AlpenglowStep::Effect(effect) => self.votor_effect(effect, chain, out),
-            AlpenglowStep::Request { is_behind } => self.blocks.request(is_behind, &self.votes, chain, out),
-        }
-    }
-
-    fn feed(&mut self, now: Now, input: I, out: &mut Out) {
+    /// Gives Votor an input, and acts on its effects.
+    pub(super) fn feed(&mut self, input: VotorInput, chain: &ChainView<'_>, out: &mut Out) {
         let mut effects = Vec::new();
-        self.votor.handle(now, input, &mut effects);
-        queue(effects, out);
+        self.votor.handle(chain.now, input, &mut effects);
+        self.apply(effects, chain, out);
     }
 
-    fn phase(&mut self, phase: Phase, chain: &ChainView<'_>, out: &mut Out) {
-        match phase {
-            Phase::Received => {}
-            Phase::StartVoting => match self.startup.update(&self.votor, chain) {
-                Some(true) => {
-                    self.check_history(chain.forks.newest_bank(), chain, out);
-                    self.clock.since = chain.now;
-                    self.feed(chain.now, I::Start, out);
+    pub(super) fn apply(&mut self, effects: Vec<VotorEffect>, chain: &ChainView<'_>, out: &mut Out) {
+        for effect in effects {
+            match effect {
+                VotorEffect::Sign(vote) => {
+                    self.startup.voted_in(vote.slot());
+                    if let Vote::Notarize(block) = vote
+                        && chain.is_frozen(block)
+                    {
+                        self.move_tip(block.slot, chain);
+                        out.is_view_stale = true;
+                    }
+                    self.sign(vote, chain, out);
                 }
-                Some(false) => self.feed(chain.now, I::Pause, out),
-                None => {}
-            },
-            Phase::FetchBlocks => {
-                self.follow_votor(chain, out);
-                self.blocks.search_if_due(&self.votor, chain, out);
-            }
-            Phase::CompleteBlock => self.leader.complete(chain, out),
-            Phase::BeginBlock => {
-                let may_repeat_block =
-                    chain.is_leader(self.clock.slot) && self.votes.may_repeat_block(self.clock.slot, chain);
-                if self.startup.is_voting && !may_repeat_block {
-                    self.leader.plan_window(self.clock, &self.votor, chain, out);
-                }
-                self.leader.try_begin(self.clock.slot_time, &self.votor, chain, out);
-                self.transport.verify_waiting(&self.votor, chain, out);
-            }
-        }
-    }
-
-    fn votor_effect(&mut self, effect: sundog_votor::Effect, chain: &ChainView<'_>, out: &mut Out) {
-        use sundog_votor::Effect as E;
-        match effect {
-            E::Sign(vote) => {
-                self.startup.voted_in(vote.slot());
-                if let Vote::Notarize(block) = vote
-                    && chain.is_frozen(block)
-                {
-                    self.move_tip(block.slot, chain);
+                VotorEffect::Save { id, bytes } => out.push(Effect::Save { id, bytes }),
+                VotorEffect::Send(message) => self.transport.broadcast(&message, &self.votor, chain, out),
+                VotorEffect::Voted(vote) => {
+                    self.transport.voted();
+                    self.note_vote(chain.config.identity, vote, chain);
+                    out.counters().votes += 1;
+                    out.event(Event::Ballot {
+                        voter: chain.config.identity,
+                        vote,
+                        mine: true,
+                    });
                     out.is_view_stale = true;
                 }
-                out.push(Effect::Vote(OurVote::Alpenglow(vote)));
+                VotorEffect::Ready { .. } => self.blocks.wake(chain.now),
+                VotorEffect::Finalized { block, fast } => {
+                    out.counters().finalized_fast += u64::from(fast);
+                    out.counters().finalized_slow += u64::from(!fast);
+                    out.event(Event::Certified { block, fast });
+                    self.finalized_at = chain.now;
+                    self.votes.finalized = self.votes.finalized.max(block.slot);
+                    self.blocks.add_finalized(block);
+                    self.blocks.root_newest_finalized(chain, out);
+                }
+                VotorEffect::Fetch(block) => self.blocks.want(chain.now, block),
             }
-            E::Save { id, bytes } => out.push(Effect::Save { id, bytes }),
-            E::Send(message) => self.transport.broadcast(&message, &self.votor, chain, out),
-            E::Voted(vote) => {
-                self.transport.voted();
-                self.note_vote(chain.config.identity, vote, chain);
-                out.counters().votes += 1;
-                out.event(Event::Ballot {
-                    voter: chain.config.identity,
-                    vote,
-                    mine: true,
-                });
-                out.is_view_stale = true;
-            }
-            E::Ready { .. } => self.blocks.wake(chain.now),
-            E::Finalized { block, fast } => {
-                out.counters().finalized_fast += u64::from(fast);
-                out.counters().finalized_slow += u64::from(!fast);
-                out.event(Event::Certified { block, fast });
-                self.finalized_at = chain.now;
-                self.votes.finalized = self.votes.finalized.max(block.slot);
-                self.blocks.add_finalized(block);
-                self.blocks.root_newest_finalized(chain, out);
-            }
-            E::Fetch(block) => self.blocks.want(chain.now, block),
         }
+    }
+
+    /// Tells Votor a block's parent. Votor knows a frozen root without an id under the default id, whatever id the child's
+    /// header names.
+    fn report_parent(&mut self, block: BlockRef, named: BlockRef, chain: &ChainView<'_>, out: &mut Out) {
+        let parent = if chain.is_frozen(named) {
+            chain.frozen_block(named.slot).unwrap_or(named)
+        } else {
+            named
+        };
+        self.feed(VotorInput::Parent { block, parent }, chain, out);
     }
 
     fn add_epoch(&mut self, root: &Bank, epoch: Epoch, chain: &ChainView<'_>, out: &mut Out) {
@@ -305,7 +308,7 @@ impl Alpenglow {
             own,
             slot_time,
         };
-        self.feed(chain.now, I::Epoch(epoch_ranks), out);
+        self.feed(VotorInput::Epoch(epoch_ranks), chain, out);
     }
 
     fn frozen(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
@@ -330,11 +333,11 @@ impl Alpenglow {
             let claim = Claim::FastFinalize(finality.block);
             if self.votor.wants_certificate(claim).is_ok() {
                 for certificate in finality.certificates(chain.config.signer.scheme()).unwrap_or_default() {
-                    let input = I::Certificate {
+                    let input = VotorInput::Certificate {
                         certificate,
                         relay: false,
                     };
-                    self.feed(chain.now, input, out);
+                    self.feed(input, chain, out);
                 }
             }
         }
@@ -345,7 +348,7 @@ impl Alpenglow {
         if !may_vote {
             self.move_tip(block.slot, chain);
         }
-        self.feed(chain.now, I::Block { block, parent }, out);
+        self.feed(VotorInput::Block { block, parent }, chain, out);
         self.blocks.root_newest_finalized(chain, out);
     }
 
@@ -360,47 +363,8 @@ impl Alpenglow {
     /// Abstains for a while if `bank` holds a vote of ours that the saved history lacks.
     fn check_history(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
         if let Some(through) = self.startup.find_lost_votes(bank, &self.votor, chain.config) {
-            self.feed(chain.now, I::AbstainThrough(through), out);
+            self.feed(VotorInput::AbstainThrough(through), chain, out);
             self.follow_identities(bank, chain, out);
-        }
-    }
-
-    /// Postpones Votor's timeouts by the time that should not count against any leader.
-    fn postpone_clock(&mut self, passed: Passed, chain: &ChainView<'_>, out: &mut Out) {
-        let stalled = passed.stalled;
-        let slot_end = &|slot| Some(self.votor.slot_end(slot)?.after(stalled));
-        let tip = self.tip(chain);
-        let open = self.votor.current().max(tip.next());
-        let clock = ClockReading {
-            passed,
-            tip,
-            open,
-            last_due: open,
-            slot_time: self.clock.slot_time,
-            slot_end,
-        };
-
-        let delay = stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default();
-        if !delay.is_zero() {
-            self.votor.postpone(delay);
-            self.clock.since = self.clock.since.after(delay).min(chain.now);
-            out.push(Effect::ClockHeld(delay));
-        }
-    }
-
-    /// Moves the clock when certificates have moved the cluster on, and tells Turbine and Gulf Stream.
-    fn follow_votor(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        let slot = self.votor.current();
-        if slot != self.clock.slot {
-            self.votor.postpone(backoff(slot, self.votor.finalized().slot, chain));
-            self.clock = Clock {
-                slot,
-                since: chain.now,
-                slot_time: chain.forks.root_bank().slot_time(slot).duration,
-            };
-            out.turbine(sundog_turbine::Input::Tip(slot));
-            out.push(Effect::ClockMoved(slot));
-            out.gulfstream(sundog_gulfstream::Input::Overtaken);
         }
     }
 
@@ -469,9 +433,9 @@ fn backoff(slot: Slot, finalized: Slot, chain: &ChainView<'_>) -> Duration {
     sundog_votor::TIMEOUT_MARGIN * (1 << doublings)
 }
 
-fn queue(effects: Vec<sundog_votor::Effect>, out: &mut Out) {
-    for effect in effects {
-        out.push(Effect::Queue(Step::Alpenglow(AlpenglowStep::Effect(effect))));
+impl Timeouts for Votor {
+    fn slot_end(&self, slot: Slot) -> Option<Now> {
+        Self::slot_end(self, slot)
     }
 }
 

@@ -92,7 +92,7 @@ impl Alpenglow {
 
     /// Stake that has sent nothing during a stall, if the rest cannot make a certificate.
     fn silent_stake(&self, chain: &ChainView<'_>) -> Option<Obstacle> {
-        let timeout = SILENCE + self.clock.slot_time * 4;
+        let timeout = SILENCE + chain.clock.slot_time() * 4;
         if chain.now.since(self.finalized_at) <= timeout {
             return None;
         }

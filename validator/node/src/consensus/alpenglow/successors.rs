@@ -29,7 +29,7 @@ impl Alpenglow {
                 own,
                 slot_time: epoch.slot_time,
             };
-            self.feed(chain.now, Input::Epoch(epoch), out);
+            self.feed(Input::Epoch(epoch), chain, out);
         }
     }
 

@@ -1,11 +1,7 @@
 //! Votes and certificates between this node and its peers (protocol/alpenglow.md#transport).
 
-use super::step::AlpenglowStep;
 use crate::{
-    consensus::{
-        chain_view::ChainView,
-        ports::{self, Out, Step},
-    },
+    consensus::{chain_view::ChainView, ports::Out},
     job::{Job, vote_check::VoteCheck},
     ports::{Effect, Event},
 };
@@ -207,10 +203,18 @@ impl Transport {
         if self.is_verifying { None } else { self.deferred_until }
     }
 
-    /// Passes valid messages to Votor, and bans the senders of the others.
-    pub(super) fn verified(&mut self, now: Now, messages: Vec<(Pubkey, Message, bool)>, votor: &Votor, out: &mut Out) {
+    /// Returns the valid messages as inputs for Votor, and bans the senders of the others.
+    pub(super) fn verified(
+        &mut self,
+        now: Now,
+        messages: Vec<(Pubkey, Message, bool)>,
+        votor: &Votor,
+        out: &mut Out,
+    ) -> Vec<Input> {
         self.is_verifying = false;
         out.is_view_stale = true;
+
+        let mut inputs = Vec::new();
         for (from, message, is_valid) in messages {
             if !is_valid {
                 let sender = self.senders.entry(from).or_default();
@@ -238,9 +242,9 @@ impl Transport {
                     relay: true,
                 },
             };
-            let step = AlpenglowStep::Input(Box::new(input));
-            out.push(ports::Effect::Then(Step::Alpenglow(step)));
+            inputs.push(input);
         }
+        inputs
     }
 
     pub(super) fn broadcast(&self, message: &Message, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {

@@ -1,7 +1,7 @@
 //! What certificates make an Alpenglow node build on and fetch. Agave tests the same situations.
 
 use super::*;
-use crate::{consensus::alpenglow::step::AlpenglowStep, replay::slots::Block};
+use crate::replay::slots::Block;
 use sundog_types::alpenglow::{BlockRef, Certificate, Claim, Signature, Signers};
 
 fn block(slot: u64, version: u8) -> BlockRef {
@@ -12,6 +12,21 @@ fn block(slot: u64, version: u8) -> BlockRef {
 }
 
 impl Harness {
+    pub(super) fn with_alpenglow(&mut self, call: impl FnOnce(&mut Alpenglow, &ChainView<'_>, &mut Out)) {
+        self.call(|consensus, chain, out| {
+            let Consensus::Alpenglow(alpenglow) = consensus else {
+                panic!("Alpenglow runs")
+            };
+            call(alpenglow, chain, out);
+        });
+    }
+
+    /// Acts as if Votor had emitted this effect.
+    fn apply(&mut self, effect: sundog_votor::Effect) {
+        self.with_alpenglow(|alpenglow, chain, out| alpenglow.apply(vec![effect], chain, out));
+        self.end_input();
+    }
+
     /// The certificates arrive together.
     fn certify(&mut self, claims: impl IntoIterator<Item = Claim>) {
         for claim in claims {
@@ -24,10 +39,9 @@ impl Harness {
                 certificate,
                 relay: false,
             };
-            let step = AlpenglowStep::Input(Box::new(input));
-            self.step(Input::Step(ports::Step::Alpenglow(step)));
+            self.with_alpenglow(|alpenglow, chain, out| alpenglow.feed(input, chain, out));
         }
-        self.run_phases();
+        self.end_input();
     }
 
     fn replayed(&mut self, block: BlockRef, parent: u64) {
@@ -65,7 +79,7 @@ fn begun_after(notarized: &[BlockRef], skipped: std::ops::Range<u64>) -> Option<
     for slot in 1..4 {
         harness.replayed(block(slot, 1), slot - 1);
     }
-    harness.effects.clear();
+    harness.begun.clear();
     harness.certify(
         notarized
             .iter()
@@ -73,7 +87,7 @@ fn begun_after(notarized: &[BlockRef], skipped: std::ops::Range<u64>) -> Option<
             .map(Claim::NotarizeFallback)
             .chain(skipped.map(Slot::new).map(Claim::Skip)),
     );
-    harness.take_begun().first().copied()
+    harness.begun.first().copied()
 }
 
 #[test]
@@ -121,8 +135,7 @@ fn fetched_versions_of_a_slot_are_limited_and_never_crowd_out_the_final_one() {
     let mut harness = follower();
     harness.certify([Claim::FastFinalize(block(1, 1))]);
     for version in 0..50 {
-        let fetch = AlpenglowStep::Effect(sundog_votor::Effect::Fetch(block(2, version)));
-        harness.handle(Input::Step(ports::Step::Alpenglow(fetch)));
+        harness.apply(sundog_votor::Effect::Fetch(block(2, version)));
     }
 
     harness.effects.clear();
@@ -140,8 +153,7 @@ fn processed_does_not_move_backward_for_a_late_block_or_vote() {
     let older = block(4, 1);
     for block in [newer, older] {
         harness.replayed(block, 0);
-        let sign = AlpenglowStep::Effect(sundog_votor::Effect::Sign(Vote::Notarize(block)));
-        harness.handle(Input::Step(ports::Step::Alpenglow(sign)));
+        harness.apply(sundog_votor::Effect::Sign(Vote::Notarize(block)));
         assert_eq!(harness.consensus.processed(&harness.fixture.chain()), newer.slot);
     }
 }

@@ -2,21 +2,15 @@
 
 mod alpenglow;
 
-use super::{
-    chain_view::Origin,
-    ports::{Effect, OurVote, Phase},
-    *,
-};
+use super::{chain_view::Origin, ports::Effect, *};
 use crate::{
     Counters, Job,
     fixture::{Fixture, boot, empty_block},
     outbox::{Outbox, Routed},
-    producer::ports::Input as Produce,
     replay::Input as Replay,
 };
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::collections::VecDeque;
 use sundog_runtime::{
     GenesisConfig, Rules,
     genesis::{GenesisRules, bls_key},
@@ -27,17 +21,18 @@ use sundog_types::{
     vote::{VoteOnWire, tower_sync_transaction},
 };
 
-/// Drives consensus as the node does: feeds its steps back, and collects its other effects.
+/// Drives consensus and the slot clock as the node does, and collects the effects.
 struct Harness {
     fixture: Fixture,
     consensus: Consensus,
-    queue: VecDeque<ports::Step>,
+    /// The slot and parent of each block that consensus has asked for.
+    begun: Vec<(u64, u64)>,
     effects: Vec<Routed<Effect>>,
     counters: Counters,
 }
 
 impl Harness {
-    fn new(fixture: Fixture) -> Self {
+    fn new(mut fixture: Fixture) -> Self {
         let root = std::sync::Arc::clone(fixture.forks.root_bank());
         let origin = Origin {
             config: &fixture.config,
@@ -52,44 +47,51 @@ impl Harness {
             .boot
             .consensus(&origin, &fixture.ledger)
             .expect("there is nothing to restore");
+        fixture.clock = consensus.first_clock(root.slot(), fixture.now, fixture.clock.slot_time());
         let mut harness = Self {
             fixture,
             consensus,
-            queue: VecDeque::new(),
+            begun: Vec::new(),
             effects: Vec::new(),
             counters: Counters::default(),
         };
-        for input in [Input::Epoch(&root, Epoch::ZERO), Input::Start, Input::StartClock] {
-            harness.step(input);
-        }
-        harness.run_phases();
+        harness.call(|consensus, chain, out| consensus.handle(Input::Epoch(&root, Epoch::ZERO), chain, out));
+        harness.handle(Input::Start);
         harness
     }
 
-    fn step(&mut self, input: Input<'_>) {
-        let out = Outbox::of(|out| self.consensus.handle(input, &self.fixture.chain(), out));
+    fn call<T>(&mut self, call: impl FnOnce(&mut Consensus, &ChainView<'_>, &mut Out) -> T) -> T {
+        let mut out = Outbox::new();
+        let result = call(&mut self.consensus, &self.fixture.chain(), &mut out);
         self.counters = self.counters.clone().with(&out.counted.unwrap_or_default());
-        for effect in out.effects {
-            match effect {
-                Routed::Part(Effect::Then(step)) => self.step(Input::Step(step)),
-                Routed::Part(Effect::Queue(step)) => self.queue.push_back(step),
-                other => self.effects.push(other),
-            }
-        }
+        self.effects.append(&mut out.effects);
+        result
     }
 
-    fn run_phases(&mut self) {
-        for phase in Phase::ALL {
-            self.step(Input::Phase(phase));
-            while let Some(step) = self.queue.pop_front() {
-                self.step(Input::Step(step));
+    fn end_input(&mut self) {
+        self.call(Consensus::end_input);
+        while let Some(step) = self.call(Consensus::poll_leader) {
+            let Fixture { clock, now, .. } = &mut self.fixture;
+            match step {
+                LeaderStep::BuildOn(parent) => {
+                    *clock = self.consensus.first_clock(parent, *now, clock.slot_time());
+                }
+                LeaderStep::Enter { slot, limit } => {
+                    clock.start_at(
+                        crate::slot_clock::lap::Origin { slot, at: *now },
+                        limit,
+                        clock.slot_time(),
+                    );
+                }
+                LeaderStep::Begin(block) => self.begun.push((block.slot.get(), block.parent.get())),
+                LeaderStep::Prepare { .. } | LeaderStep::CatchUp(_) => {}
             }
         }
     }
 
     fn handle(&mut self, input: Input<'_>) {
-        self.step(input);
-        self.run_phases();
+        self.call(|consensus, chain, out| consensus.handle(input, chain, out));
+        self.end_input();
     }
 
     fn freeze(&mut self, slot: u64, parent: u64) -> Hash {
@@ -113,7 +115,13 @@ impl Harness {
             switch: false,
         };
         let transaction = tower_sync_transaction(&vote, Hash::default(), &key, &key);
-        self.handle(Input::VerifiedVote(&transaction));
+        self.call(|consensus, chain, out| {
+            let Consensus::Tower(tower) = consensus else {
+                panic!("Tower BFT runs")
+            };
+            tower.handle(tower::input::Input::VerifiedVote(&transaction), chain, out);
+        });
+        self.end_input();
     }
 
     /// Takes the effects so far, and picks from those that go to the other parts.
@@ -127,52 +135,37 @@ impl Harness {
         picked
     }
 
-    fn take_votes(&mut self) -> Vec<OurVote> {
-        self.take(|effect| {
-            if let Effect::Vote(vote) = effect {
-                Some(vote)
-            } else {
-                None
-            }
-        })
-    }
-
-    fn take_begun(&mut self) -> Vec<(u64, u64)> {
-        self.take(|effect| match effect {
-            Effect::Produce(Produce::Begin { slot, parent, .. }) => Some((slot.get(), parent.get())),
-            _ => None,
-        })
+    fn has_published_vote(&self) -> bool {
+        let is_vote =
+            |effect: &Routed<Effect>| matches!(effect, Routed::Gossip(sundog_gossip::Input::PublishVote { .. }));
+        self.effects.iter().any(is_vote)
     }
 }
 
 #[test]
 fn both_protocols_begin_the_first_block_of_a_sole_validator() {
     for fixture in [Fixture::new(&[1_000]), Fixture::alpenglow(&[1_000])] {
-        assert_eq!(Harness::new(fixture).take_begun(), [(1, 0)]);
+        assert_eq!(Harness::new(fixture).begun, [(1, 0)]);
     }
 }
 
 #[test]
-fn tower_saves_a_vote_first_and_signs_it_only_on_the_cast_input() {
+fn tower_sends_a_vote_only_once_it_is_saved() {
     let mut harness = Harness::new(Fixture::new(&[1_000_000, 1]));
     harness.freeze(1, 0);
+    assert!(!harness.has_published_vote(), "the tower is not durable yet");
+    assert_eq!(harness.counters.votes, 0);
+
     let saves = harness.take(|effect| match effect {
         Effect::Save { id, .. } => Some(id),
-        Effect::Vote(_) => panic!("the tower is not durable yet"),
         _ => None,
     });
     harness.handle(Input::Saved(saves[0]));
-    let vote = harness.take_votes().pop().expect("the tower is durable");
-    assert!(matches!(&vote, OurVote::Tower(vote) if vote.slot == Slot::new(1)));
-    assert_eq!(harness.counters.votes, 0);
-    harness.handle(Input::Cast(vote));
-    assert!(
-        harness
-            .effects
-            .iter()
-            .any(|item| matches!(item, Routed::Gossip(sundog_gossip::Input::PublishVote { .. })))
-    );
+    assert!(harness.has_published_vote());
     assert_eq!(harness.counters.votes, 1);
+    assert!(harness.effects.iter().any(
+        |effect| matches!(effect, Routed::External(crate::Effect::Event(crate::Event::Voted { slot, .. })) if slot.get() == 1)
+    ));
 }
 
 #[test]
@@ -189,6 +182,15 @@ fn tower_confirms_the_version_that_a_supermajority_votes_for_and_dumps_any_other
         [1]
     );
     harness.vote(&[(1, 2), (2, 1)], Hash::new_from_array([9; 32]));
+    for order in harness.take(|effect| {
+        if let Effect::Dump(order) = effect {
+            Some(order)
+        } else {
+            None
+        }
+    }) {
+        harness.call(|_, chain, out| tower::dump::dump(order, chain, out));
+    }
     let dumped = harness.take(|effect| {
         if let Effect::Replay(Replay::Dump(slot)) = effect {
             Some(slot.get())
@@ -232,26 +234,24 @@ fn a_vote_beyond_the_leader_schedule_requests_repair_of_the_last_scheduled_slots
 #[test]
 fn alpenglow_votes_to_skip_a_window_without_blocks() {
     let mut harness = Harness::new(Fixture::alpenglow(&[1_000_000, 1]));
-    assert!(harness.take_votes().is_empty());
+    let first_to_sign = |harness: &Harness| {
+        harness.effects.iter().find_map(|effect| match effect {
+            Routed::External(crate::Effect::Run(Job::SignVote { vote, .. })) => Some(*vote),
+            _ => None,
+        })
+    };
+    assert_eq!(first_to_sign(&harness), None);
+
     harness.fixture.now = harness.fixture.now.after(Duration::from_secs(5));
     harness.handle(Input::Timeout);
-    let vote = harness
-        .take_votes()
-        .into_iter()
-        .next()
-        .expect("the window has timed out");
-    assert!(matches!(vote, OurVote::Alpenglow(Vote::Skip(slot)) if slot == Slot::new(1)));
-    harness.handle(Input::Cast(vote));
-    assert!(matches!(
-        harness.effects[..],
-        [Routed::External(crate::Effect::Run(Job::SignVote { .. }))]
-    ));
+    assert_eq!(first_to_sign(&harness), Some(Vote::Skip(Slot::new(1))));
 }
 
 #[test]
 fn alpenglow_counts_a_dropped_message_by_its_reason() {
     let mut harness = Harness::new(Fixture::alpenglow(&[1_000_000, 1]));
-    harness.handle(Input::Message(harness.fixture.keys[0].0.pubkey(), b"not a vote"));
+    let message = super::alpenglow::input::Input::Message(harness.fixture.keys[0].0.pubkey(), b"not a vote");
+    harness.with_alpenglow(|alpenglow, chain, out| alpenglow.handle(message, chain, out));
     let dropped: Vec<_> = harness.counters.ballots_dropped.into_iter().collect();
     assert_eq!(dropped, [("malformed", 1)]);
 }

@@ -1,19 +1,18 @@
-//! Duplicate blocks: dumps and repairs what [`DuplicateRepair`] decides to replace.
+//! Duplicate blocks: gives [`DuplicateRepair`] the evidence, and orders the dumps that it decides on.
 
-use super::step::TowerStep;
 use crate::{
     consensus::{
         chain_view::ChainView,
-        ports::{Effect, Out, Step},
+        ports::{Dump, Effect, Out},
     },
     ports::Event,
-    producer::ports::Input as Produce,
     replay::{
         Input as Replay,
         progress::Frozen,
         slots::{Block, SLOTS_MAX},
     },
 };
+use std::collections::BTreeSet;
 use sundog_tower::{
     Consensus, DuplicateRepair,
     consensus::duplicate_repair::{OurBlock, RepairAction, SlotStates, SyncVerdict},
@@ -27,8 +26,14 @@ use sundog_types::{
 
 /// This node's tower and blocks, as [`DuplicateRepair`] reads them.
 pub(super) struct LocalState<'a> {
-    pub(super) tower: &'a Consensus,
-    pub(super) chain: &'a ChainView<'a>,
+    tower: &'a Consensus,
+    chain: &'a ChainView<'a>,
+}
+
+impl<'a> LocalState<'a> {
+    pub(super) const fn new(tower: &'a Consensus, chain: &'a ChainView<'a>) -> Self {
+        Self { tower, chain }
+    }
 }
 
 impl SlotStates for LocalState<'_> {
@@ -125,14 +130,18 @@ impl DuplicateBlocks {
         let why = format!("the cluster voted for a different version of this duplicate block, {hash}{remedy}");
         out.event(Event::Duplicate { slot, why });
         if let Some(action) = action {
-            apply_repair(action, state.chain, out);
+            out.push(Effect::Dump(dump_for(action)));
         }
     }
 
-    /// Replaces the ancestor, if any, whose wrong version holds up a block that others voted for.
-    pub(super) fn trace(&mut self, voted: Slot, state: &LocalState<'_>, out: &mut Out) {
-        if let Some(action) = self.versions.trace_ancestors(state.chain.now, voted, state) {
-            apply_repair(action, state.chain, out);
+    /// Replaces the ancestors whose wrong versions hold up blocks that others voted for.
+    pub(super) fn trace(&mut self, voted: &BTreeSet<Slot>, state: &LocalState<'_>, out: &mut Out) {
+        for &slot in voted {
+            // The other traces would not see this dump yet, so they wait for the next round.
+            if let Some(action) = self.versions.trace_ancestors(state.chain.now, slot, state) {
+                out.push(Effect::Dump(dump_for(action)));
+                return;
+            }
         }
     }
 
@@ -204,7 +213,7 @@ impl DuplicateBlocks {
             slot,
             why: why.to_owned(),
         });
-        apply_repair(action, state.chain, out);
+        out.push(Effect::Dump(dump_for(action)));
     }
 
     /// Clears a slot for a version that bulk sync peers call final. Returns false if ours must stay.
@@ -238,7 +247,7 @@ impl DuplicateBlocks {
                 return true;
             }
             SyncVerdict::Replace(action) => {
-                apply_repair(action, state.chain, out);
+                out.push(Effect::DumpNow(dump_for(action)));
                 "bulk sync peers finalized a different version of this block; replacing ours"
             }
             SyncVerdict::PeerIsWrong => {
@@ -278,73 +287,17 @@ impl DuplicateBlocks {
     }
 }
 
-fn apply_repair(action: RepairAction, chain: &ChainView<'_>, out: &mut Out) {
+const fn dump_for(action: RepairAction) -> Dump {
     match action {
         RepairAction::Replace {
             slot,
             block_id,
-            is_proven: proven,
-        } => {
-            dump_subtree(slot, block_id, chain, out);
-            out.push(Effect::Then(Step::Tower(TowerStep::Dumped { slot, proven })));
-        }
-        RepairAction::Refetch(slot) => {
-            out.replay(Replay::Dump(slot));
-            out.turbine(Turbine::Forget(slot));
-            forget(slot, out);
-        }
+            is_proven,
+        } => Dump::Replace {
+            slot,
+            block_id,
+            is_proven,
+        },
+        RepairAction::Refetch(slot) => Dump::Refetch(slot),
     }
-    out.push(Effect::Forgotten);
-}
-
-/// Dumps a block and its descendants, and repairs the version with this block id, or any other if the id is unknown. A
-/// descendant is repaired at once if a block that stays was built on it, and otherwise when such a block arrives.
-fn dump_subtree(slot: Slot, block_id: Option<Hash>, chain: &ChainView<'_>, out: &mut Out) {
-    let subtree = chain.forks.subtree(slot);
-    let orphans = chain.orphans(slot, &subtree);
-    for orphan in &orphans {
-        out.replay(Replay::Defer {
-            slot: orphan.slot,
-            parent: orphan.parent,
-        });
-        if orphan.is_dead {
-            forget(orphan.slot, out);
-        }
-    }
-
-    let mut needed = orphans.iter().map(|orphan| orphan.parent).collect_set();
-    // Turbine asks for a block's parent only once, at its first shred, which may be long before replay sees the block.
-    for ahead in 1..=SLOTS_MAX as u64 {
-        let child = slot.saturating_add(ahead);
-        if !subtree.contains(&child)
-            && let Some(parent) = chain.turbine.parent(child)
-        {
-            needed.insert(parent);
-        }
-    }
-
-    for &descendant in subtree.range(slot.next()..) {
-        let fetch = needed.contains(&descendant);
-        out.replay(Replay::Dump(descendant));
-        out.turbine(Turbine::Choose {
-            slot: descendant,
-            block_id: None,
-            lost: None,
-            fetch,
-        });
-    }
-    out.replay(Replay::Dump(slot));
-    out.turbine(Turbine::Choose {
-        slot,
-        block_id,
-        lost: chain.last_merkle_root(slot),
-        fetch: true,
-    });
-    out.produce(Produce::Pruned);
-}
-
-/// Tells the tower that a block which was never frozen will arrive again.
-fn forget(slot: Slot, out: &mut Out) {
-    let input = sundog_tower::Input::Forgotten { slot, proven: false };
-    out.push(Effect::Then(Step::Tower(TowerStep::Input(input))));
 }

@@ -1,191 +1,238 @@
-//! Leading under Tower BFT: which block to build on, and whether to produce when the timeline reaches our slot.
+//! Leading under Tower BFT: which block to build on, and which of our slots to lead on it.
+//!
+//! ```text
+//!   the tower chooses a parent -> BuildOn -> plan our next slot -> Prepare -> Begin, or skip the slot and plan again
+//! ```
 //!
 //! A block that was begun is finished, even if the tower would build on another by then: that costs only the rest of
 //! its slot, and the block may still win. It is abandoned only when its parent has left the forks.
 
-use super::{TowerBft, leader_rules::ROTATION_SLOTS, pace::Pace};
+use super::leader_plan::{Parent, Plan, Stage};
 use crate::{
-    consensus::{
-        chain_view::ChainView,
-        ports::{Effect, Out},
-        slow_block_wait::ClockReading,
-        slow_slots::Reason,
-    },
-    ports::Event,
-    producer::ports::{Input as Produce, Progress},
-    replay::Input as Replay,
-    stalls::Passed,
+    consensus::{chain_view::ChainView, ports::LeaderStep},
+    producer::ports::LeaderSlot,
+    slot_clock::lap::ROTATION_SLOTS,
 };
 use std::time::Duration;
-use sundog_cheats::Timeline;
-use sundog_types::{Slot, bounded::before};
+use sundog_types::{Now, Slot};
 
-impl TowerBft {
-    /// Builds on `parent` from now on, or as soon as our block is done.
-    pub(super) fn build_on(&mut self, parent: Slot, chain: &ChainView<'_>, out: &mut Out) {
-        let producer = chain.producer;
-        let is_freezing_other_block = producer.freezing().is_some_and(|block| block.slot != parent);
-        if producer.block().is_some() || is_freezing_other_block {
-            self.timeline.next_parent = Some(parent);
-            return;
+/// What the leader needs next.
+pub(super) enum Next {
+    Step(LeaderStep),
+    /// The time of this slot has come. Respond with [`Leader::begin`] or [`Leader::skip`].
+    Due(Slot),
+}
+
+pub(crate) struct Leader {
+    parent: Parent,
+    /// The tower's latest choice. It replaces `parent` as soon as no block of ours is in production.
+    next_parent: Option<Slot>,
+    plan: Option<Plan>,
+    /// Set if a new plan is needed, from this slot on.
+    plan_from: Option<Slot>,
+    /// Whether to compare the plan with the time. Other inputs do not begin a slot: after a stall, the previous leader's
+    /// block may be among those that are still queued.
+    is_awake: bool,
+    /// The block that the whole cluster has restarted from, if we lead first. Cleared when our slot is due.
+    resumed_from: Option<Slot>,
+}
+
+impl Leader {
+    pub(super) const fn new(root: Slot) -> Self {
+        Self {
+            parent: Parent {
+                slot: root,
+                is_ours: false,
+            },
+            next_parent: Some(root),
+            plan: None,
+            plan_from: None,
+            is_awake: false,
+            resumed_from: None,
         }
-
-        let Some(frozen) = chain.forks.get(parent) else { return };
-        self.timeline.reset(frozen, chain, out);
-        self.saved_time = Duration::ZERO;
-        out.push(Effect::ClockMoved(self.clock_slot(chain.now, chain)));
-        out.gulfstream(sundog_gulfstream::Input::Overtaken);
-        self.try_lead(chain, out);
     }
 
-    /// Restarts the timeline after the whole cluster has restarted. Only the first leader after the interrupted one
+    /// The block that the tower has chosen, whether or not we build on it yet.
+    pub(super) fn chosen(&self, chain: &ChainView<'_>) -> Slot {
+        match self.next_parent {
+            Some(chosen) if chain.forks.get(chosen).is_some() => chosen,
+            Some(_) | None => self.parent.slot,
+        }
+    }
+
+    /// The parent of our current block, or else of our next one.
+    pub(super) fn tip(&self, chain: &ChainView<'_>) -> Slot {
+        if chain.producer.is_busy() {
+            self.parent.slot
+        } else {
+            self.chosen(chain)
+        }
+    }
+
+    pub(crate) const fn build_on(&mut self, parent: Slot) {
+        self.next_parent = Some(parent);
+    }
+
+    /// Starts again on the tip after the whole cluster has restarted. Only the first leader after the interrupted one
     /// begins at once, because several would fork.
-    pub(super) fn resume(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+    pub(super) fn resume(&mut self, chain: &ChainView<'_>) {
         let parent = self.tip(chain);
         let mut leaders = (1..=ROTATION_SLOTS).filter_map(|ahead| chain.leaders.leader(parent.saturating_add(ahead)));
         let interrupted = leaders.next();
         let first = leaders.find(|leader| Some(*leader) != interrupted).or(interrupted);
+
         let we_lead_first = first == Some(chain.config.identity);
-        self.timeline.resumed_from = if we_lead_first { Some(parent) } else { None };
-        self.build_on(parent, chain, out);
+        self.resumed_from = if we_lead_first { Some(parent) } else { None };
+        self.build_on(parent);
     }
 
-    /// Restarts the timeline if this machine hashes slowly, because the current plan was made before that was known.
-    pub(super) fn follow_hash_rate(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        let tip = self.tip(chain);
-        let Some(parent) = chain.forks.get(tip) else { return };
-        let is_slow = Pace::after(&parent.bank, chain.config).is_slow();
-        if is_slow && !chain.producer.is_busy() {
-            self.build_on(tip, chain, out);
+    /// Plans our next slot if none is planned. A dump can free a slot, or bring the parent back.
+    pub(super) fn replan(&mut self) {
+        if self.plan.is_none() {
+            self.plan_from.get_or_insert(self.parent.slot.next());
+            self.is_awake = true;
         }
     }
 
-    /// Begins our block if its time has come, or skips the slot if something is in the way.
-    pub(super) fn try_lead(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        if self.is_saving_slots(chain) {
-            return;
+    pub(super) fn postpone(&mut self, delay: Duration) {
+        if let Some(plan) = &mut self.plan {
+            plan.postpone(delay);
         }
-        let Some(slot) = self.timeline.due_slot(chain, out) else {
-            return;
-        };
-        if self.timeline.catch_up(slot, &self.observed.cluster, chain, out) {
-            tracing::info!(%slot, "skipped our leader slot: this node was late, and the cluster has moved on");
-            self.timeline.plan(slot.next(), chain, out);
-            return;
+    }
+
+    pub(super) const fn wake(&mut self) {
+        self.is_awake = true;
+    }
+
+    pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
+        let plan = self.plan?;
+        // A slot that waits only for the recorder needs no timer, because each tick wakes the node.
+        if chain.is_producing() || self.awaits_hashes_since(chain).is_some() {
+            return None;
+        }
+        match plan.stage {
+            Stage::Planned => Some(plan.prepare),
+            Stage::Prepared | Stage::Due => Some(plan.start),
+        }
+    }
+
+    /// When our slot was due, if it waits for the PoH recorder. After a restart of the whole cluster it never does, because
+    /// the recorder makes the missing ticks only when the slot begins.
+    pub(super) fn awaits_hashes_since(&self, chain: &ChainView<'_>) -> Option<Now> {
+        let plan = self.plan?;
+        let is_late = plan.stage == Stage::Due && chain.producer.recorder().is_late_for(plan.slot);
+        if is_late && self.resumed_from.is_none() {
+            Some(plan.start)
+        } else {
+            None
+        }
+    }
+
+    pub(super) fn check_invariants(&self) {
+        assert!(
+            self.plan.is_none_or(|plan| plan.slot > self.parent.slot),
+            "our next slot precedes its parent"
+        );
+    }
+
+    /// `is_saving_slots` tells whether the reserve keeps this node from leading.
+    pub(super) fn poll(&mut self, chain: &ChainView<'_>, is_saving_slots: impl FnOnce(Slot) -> bool) -> Option<Next> {
+        if chain.producer.is_busy() {
+            return None;
         }
 
-        let is_early = self.timeline.resumed_from.take() == Some(self.tip(chain));
-        if Some(slot) > chain.producer.last_begun() {
-            match self.reason_to_skip(slot, chain) {
-                Some(why) => tracing::info!(%slot, "skipped our leader slot: this node {why}"),
-                None => {
-                    // The cluster has just restarted, so the ticks of the skipped slots need not wait for the clock.
-                    if is_early {
-                        self.timeline.finish_slot(slot.saturating_sub(1), out);
-                    }
-                    self.timeline.begin(slot, chain, out);
-                    return;
-                }
-            }
-        }
-
-        let parent = self.tip(chain);
-        if let Some(last) = self.tower.newest_own(parent)
-            && !self.tower.may_build(parent, slot)
+        if let Some(slot) = self.next_parent.take()
+            && let Some(frozen) = chain.forks.get(slot)
         {
-            out.counters().unpropagated += 1;
-            out.event(Event::Unpropagated { slot, last });
-        }
-        self.timeline.plan(slot.next(), chain, out);
-    }
-
-    /// Why we cannot lead `slot`, worded to follow "this node".
-    fn reason_to_skip(&self, slot: Slot, chain: &ChainView<'_>) -> Option<String> {
-        if let Some(why) = chain.producer.obstacle(slot, chain.turbine) {
-            return Some(why.to_owned());
-        }
-        let obstacle = self.leader_obstacle(slot, chain, &Timeline::default())?;
-        Some(obstacle.hold().to_string())
-    }
-
-    /// Postpones the timeline by the time that should not count against any leader.
-    pub(super) fn postpone_clock(&mut self, passed: Passed, chain: &ChainView<'_>, out: &mut Out) {
-        // Our own block can absorb a short stall. The leaders of a large localnet have several in every window.
-        let stalled = if chain.is_producing() && passed.stalled <= self.slot_time() / 4 {
-            Duration::ZERO
-        } else {
-            passed.stalled
-        };
-        let tip = self.tip(chain);
-        let slot_end = &|slot| Some(self.timeline.slot_end(slot)?.after(stalled));
-        let overdue = slot_end(tip.next()).map_or(Duration::ZERO, |end| chain.now.since(end));
-
-        let delay = if overdue > self.slot_time() && self.is_saving_slots(chain) {
-            self.saved_time += overdue;
-            stalled + overdue
-        } else if let Some(late) = self.timeline.hashing_delay(chain) {
-            self.slow_block_wait.slow_slots.add(chain.now, Reason::Hashing, late);
-            late
-        } else {
-            let last_due = self.clock_slot(before(chain.now, stalled), chain).saturating_sub(1);
-            let clock = ClockReading {
-                passed,
-                tip,
-                open: tip.next(),
-                last_due,
-                slot_time: self.slot_time(),
-                slot_end,
+            self.parent = Parent {
+                slot,
+                is_ours: frozen.mine,
             };
-            stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default()
+            self.plan_again(slot.next());
+            return Some(Next::Step(LeaderStep::BuildOn(slot)));
+        }
+        if let Some(from) = self.plan_from.take() {
+            self.plan = self.make_plan(from, chain);
+        }
+
+        if !self.is_awake {
+            return None;
+        }
+        let mut next = None;
+        if !chain.is_producing() && !is_saving_slots(self.parent.slot) {
+            next = self.follow_plan(chain);
+        }
+        self.is_awake = next.is_some();
+        next
+    }
+
+    pub(super) fn begin(&mut self, slot: Slot, chain: &ChainView<'_>) -> LeaderSlot {
+        let is_early = self.resumed_from.take() == Some(self.parent.slot);
+        // The tower may not build on our block. Then our next slot has the same parent.
+        self.plan_again(slot.next());
+
+        let scheduled_end = chain.clock.slot_end(slot).unwrap_or(chain.now);
+        LeaderSlot {
+            slot,
+            parent: self.parent.slot,
+            ends: scheduled_end.min(chain.now.after(chain.clock.slot_time())),
+            is_early,
+        }
+    }
+
+    pub(super) const fn skip(&mut self, slot: Slot) {
+        self.resumed_from = None;
+        self.plan_again(slot.next());
+    }
+
+    const fn plan_again(&mut self, from: Slot) {
+        self.plan = None;
+        self.plan_from = Some(from);
+        self.is_awake = true;
+    }
+
+    fn make_plan(&self, from: Slot, chain: &ChainView<'_>) -> Option<Plan> {
+        if chain.cluster.wait.is_some() {
+            return None;
+        }
+        let plan = Plan::first_from(from, self.parent, chain)?;
+        if self.resumed_from == Some(self.parent.slot) {
+            Some(plan.without_waiting())
+        } else {
+            Some(plan)
+        }
+    }
+
+    fn follow_plan(&mut self, chain: &ChainView<'_>) -> Option<Next> {
+        let plan = self.plan.as_mut()?;
+        let (deadline, next_stage) = match plan.stage {
+            Stage::Planned => (plan.prepare, Stage::Prepared),
+            Stage::Prepared | Stage::Due => (plan.start, Stage::Due),
         };
-
-        if !delay.is_zero() {
-            self.timeline.postpone(delay);
-            out.push(Effect::ClockHeld(delay));
+        if !chain.now.reached(deadline) {
+            return None;
         }
-    }
-
-    /// Whether this node leads no slot for now, so that the leader schedule lasts until the cluster is back.
-    pub(super) fn is_saving_slots(&self, chain: &ChainView<'_>) -> bool {
-        !chain.producer.is_busy() && self.reserve.holds(self.tip(chain), self.votes(), chain)
-    }
-
-    /// Plans our next slot if none is planned, as after a dump.
-    pub(super) fn replan(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        let Some(parent) = self.timeline.parent() else { return };
-        if !chain.producer.is_busy() && !self.timeline.has_plan() && chain.forks.get(parent).is_some() {
-            self.timeline.plan(parent.next(), chain, out);
-            self.try_lead(chain, out);
+        if chain.forks.get(self.parent.slot).is_none() {
+            // The parent was dumped, or another fork was rooted. The tower's next choice makes a new plan.
+            self.plan = None;
+            return None;
         }
-    }
 
-    pub(super) fn our_block(&mut self, progress: Progress, chain: &ChainView<'_>, out: &mut Out) {
-        match progress {
-            Progress::Idle => self.timeline.pass_ticks(chain, out),
-            Progress::Filled => self.timeline.entries.finish(out),
-            Progress::EndEarly(slot) => self.timeline.finish_slot(slot, out),
-            Progress::Shredded { slot, .. } => {
-                if let Some(id) = chain.producer.broadcast().last_root(slot) {
-                    out.replay(Replay::BlockId { slot, id });
-                }
-            }
-            Progress::Frozen => out.produce(Produce::Complete { id: None }),
-            Progress::Released(slot) => {
-                if let Some(parent) = self.timeline.next_parent.take() {
-                    self.build_on(parent, chain, out);
-                } else if self.tip(chain) < slot && !self.timeline.has_plan() {
-                    // The tower does not build on our block, whose ticks are used up, so the next one needs new ticks.
-                    self.timeline.stop_recorder(out);
-                    self.timeline.plan(slot.next(), chain, out);
-                }
-                self.try_lead(chain, out);
-            }
-            Progress::Abandoned => {
-                self.timeline.abandon(out);
-                if let Some(parent) = self.timeline.next_parent.take() {
-                    self.build_on(parent, chain, out);
-                }
-            }
+        // The producer prepares a second time at the start of the slot, because the clock may have waited in between.
+        let slot = plan.slot;
+        if plan.stage != next_stage {
+            plan.stage = next_stage;
+            return Some(Next::Step(LeaderStep::Prepare {
+                slot,
+                parent: self.parent.slot,
+                lap: plan.lap,
+            }));
+        }
+
+        if self.awaits_hashes_since(chain).is_some() {
+            None
+        } else {
+            Some(Next::Due(slot))
         }
     }
 }

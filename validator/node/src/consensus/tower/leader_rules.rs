@@ -7,8 +7,6 @@ use sundog_types::{
     schedule::{LEADER_WINDOW_SLOTS, Leaders},
 };
 
-/// Within this many slots some leader is online, if more than a third of the stake is.
-pub(crate) const ROTATION_SLOTS: u64 = 32;
 /// A block farther than this from the root holds only votes. That lets others catch up cheaply, and leaves room for the
 /// votes that will move the root (protocol/votes.md#levels).
 const VOTE_ONLY_BEYOND: u64 = 400;

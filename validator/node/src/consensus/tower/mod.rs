@@ -1,17 +1,16 @@
-//! Tower BFT in the node: connects [`sundog_tower`] and the PoH recorder to blocks, gossip and the leaders.
+//! Tower BFT in the node: connects [`sundog_tower`] to blocks, gossip and the leaders.
 
+pub(crate) mod dump;
 mod duplicate_blocks;
-pub(crate) mod entries;
+pub(crate) mod input;
 mod leader;
+mod leader_plan;
 pub(crate) mod leader_rules;
 mod observed_votes;
 mod obstacles;
-mod pace;
 pub(crate) mod report;
 mod reserve;
 pub(crate) mod start;
-pub(crate) mod step;
-pub(crate) mod timeline;
 pub(crate) mod vote_observer;
 mod voting;
 
@@ -19,39 +18,37 @@ pub(crate) use sundog_tower::Consensus as Tower;
 
 use super::{
     chain_view::{ChainView, Origin},
+    cluster_progress::reached_by_others,
     cluster_votes::{ClusterVotes, Lag},
-    ports::{Effect, Input, OurVote, Out, Phase, Step, TowerVote},
+    ports::{self, Effect, LeaderStep, Out},
     report::Report,
-    slow_block_wait::SlowBlockWait,
 };
-use crate::{ports::Event, replay::progress::Frozen};
+use crate::{ports::Event, replay::progress::Frozen, slot_clock::view::Expected};
+use dump::Dumped;
 use duplicate_blocks::{DuplicateBlocks, LocalState};
+use input::Input;
+use leader::{Leader, Next};
 use leader_rules::FirstVote;
 use observed_votes::ObservedVotes;
 use report::TowerReport;
 use reserve::Reserve;
-use std::{sync::Arc, time::Duration};
-use step::TowerStep;
-use sundog_poh::RecorderConfig;
+use solana_transaction::versioned::VersionedTransaction;
+use std::sync::Arc;
+use sundog_cheats::Timeline;
 use sundog_runtime::Bank;
-use sundog_tower::{Block, SavedError};
+use sundog_tower::{Block, Effect as TowerEffect, Input as TowerInput, SavedError, VoterState};
 use sundog_types::{
-    Epoch, Machine as _, Now, Pubkey, Slot, StakeThreshold, compact::CompactCollect, machine::earliest,
+    Epoch, Machine as _, Now, Slot, StakeThreshold, compact::CompactCollect, machine::earliest, vote::VoteOnWire,
 };
-use timeline::Timeline;
 use voting::Voting;
 
 /// The most data shreds of a block that are sent again at once: what a busy node sends in a tenth of a second.
 const RESENT_SHREDS_MAX: usize = 2_048;
 
-/// Proof of History with Tower BFT.
 pub(crate) struct TowerBft {
     pub(crate) tower: Tower,
-    pub(crate) timeline: Timeline,
-    pub(super) slow_block_wait: SlowBlockWait,
+    pub(crate) leader: Leader,
     reserve: Reserve,
-    /// How long the reserve has stopped the clock since the last block.
-    saved_time: Duration,
     pub(crate) observed: ObservedVotes,
     voting: Voting,
     pub(crate) duplicates: DuplicateBlocks,
@@ -62,18 +59,12 @@ pub(crate) struct TowerBft {
 
 impl TowerBft {
     /// Restores the tower. Also returns the slot of its last vote.
-    pub(crate) fn restore(
-        origin: &Origin<'_>,
-        pace: RecorderConfig,
-        slot_time: Duration,
-    ) -> Result<(Self, Option<Slot>), SavedError> {
+    pub(crate) fn restore(origin: &Origin<'_>) -> Result<(Self, Option<Slot>), SavedError> {
         let restored = start::restore(origin)?;
         let this = Self {
             tower: restored.tower,
-            timeline: Timeline::new(pace, slot_time),
-            slow_block_wait: SlowBlockWait::default(),
+            leader: Leader::new(origin.root.slot()),
             reserve: Reserve::new(),
-            saved_time: Duration::ZERO,
             observed: ObservedVotes::default(),
             voting: Voting::default(),
             duplicates: DuplicateBlocks::new(),
@@ -83,83 +74,121 @@ impl TowerBft {
         Ok((this, restored.last_vote))
     }
 
-    pub(super) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
-        use sundog_tower::Input as I;
-        let now = chain.now;
-        let state = &LocalState {
-            tower: &self.tower,
-            chain,
-        };
+    pub(super) fn handle_common(&mut self, input: ports::Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
+        use ports::Input;
         match input {
             Input::Start => {
                 if let Some(ours) = voting::our_state(chain.forks.root_bank(), chain.config) {
-                    self.feed(now, I::OwnVote(ours), out);
+                    self.feed(TowerInput::OwnVote(ours), chain, out);
                 }
             }
-            Input::StartClock => self.build_on(chain.forks.root(), chain, out),
-            Input::Resumed => self.resume(chain, out),
-            Input::Epoch(bank, epoch) => self.add_epoch(now, bank, epoch, out),
-            Input::ScheduleExtended => self.observed.schedule_extended(chain, out),
-            Input::Stored(slot) => self.first_vote.was_stored(slot),
-            Input::LedgerReplayed => self.feed(now, I::Reexecuted, out),
+            Input::Resumed => self.leader.resume(chain),
+            Input::Epoch(bank, epoch) => self.add_epoch(bank, epoch, chain, out),
             Input::Frozen(frozen) => self.frozen(frozen, chain, out),
-            Input::Dead(slot) => self.feed(now, I::Dead(slot), out),
-            Input::Duplicate(slot) => {
-                self.duplicates.proven(slot);
-                self.feed(now, I::Duplicate(slot), out);
-            }
-            Input::Ancestors(hashes) => self.duplicates.ancestors_agreed(hashes, state, out),
+            Input::Dead(slot) => self.feed(TowerInput::Dead(slot), chain, out),
             Input::Offered { from, slot, shreds } => {
                 let block_id = shreds.last().map(|shred| shred.merkle_root());
-                if self.duplicates.clear_for_synced_block(slot, block_id, state, out) {
+                let state = LocalState::new(&self.tower, chain);
+                if self.duplicates.clear_for_synced_block(slot, block_id, &state, out) {
                     out.turbine(sundog_turbine::Input::Synced { from, shreds });
                 }
             }
             Input::RootMoved => self.duplicates.set_root(chain.forks.root()),
-            Input::GossipVote(from, transaction) => {
-                observed_votes::verify_if_relevant(from, transaction, &self.tower, chain, out)
-            }
-            Input::VerifiedVote(transaction) => self.observed.count(transaction, chain, out),
-            Input::DirectVote(transaction) if chain.config.policies.votes.broadcasts => {
-                self.observed.count(transaction, chain, out)
-            }
-            Input::Announced(node, slots) => self.announced(node, slots, chain, out),
-
-            Input::Cast(OurVote::Tower(vote)) => self.cast(&vote, chain, out),
-            Input::Saved(id) => self.feed(now, I::Saved { id }, out),
-            Input::Record { id, slot, mixin } => {
-                self.timeline.record(id, slot, mixin, out);
-                self.timeline.pass_ticks(chain, out);
-            }
-            Input::Poh(effect) => self.timeline.handle_poh(effect, chain, out),
-            Input::OurBlock(progress) => self.our_block(progress, chain, out),
-            Input::TimePassed(passed) => self.postpone_clock(passed, chain, out),
-            Input::Timed(took) => self.slow_block_wait.note_batch(now, took),
-            Input::BlockTimed(block) => self.slow_block_wait.note_block(block, self.timeline.slot_time, chain),
-            Input::HashRate => self.follow_hash_rate(chain, out),
+            Input::Saved(id) => self.feed(TowerInput::Saved { id }, chain, out),
+            Input::ClockWaited(delay) => self.leader.postpone(delay),
             Input::Timeout => self.timeout(chain, out),
-            Input::LeaderTimeout => self.try_lead(chain, out),
             Input::Maintain => self.maintain(chain, out),
-            Input::Phase(Phase::Received)
-                if self.is_listening && start::has_listened(self.votes(), self.tip(chain), chain) =>
-            {
-                self.is_listening = false;
-                self.feed(now, I::CaughtUp, out);
-            }
-            Input::Step(Step::Tower(step)) => self.step(step, chain, out),
+        }
+    }
 
-            // Their guards above did not hold.
-            Input::DirectVote(_) | Input::Phase(Phase::Received) => {}
-            // Only Alpenglow fetches blocks by id, has a vote port, and needs the later phases.
-            Input::FirstBatch(..) | Input::Arrived(_) | Input::Fetched(..) => {}
-            Input::Message(..) | Input::VerifiedMessages(_) | Input::Peers(_) | Input::Signed(..) => {}
-            Input::Phase(Phase::StartVoting | Phase::FetchBlocks | Phase::CompleteBlock | Phase::BeginBlock) => {}
-            Input::Cast(OurVote::Alpenglow(_)) | Input::Step(Step::Alpenglow(_)) => {}
+    pub(crate) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
+        match input {
+            Input::ClusterOnline => self.leader.build_on(chain.forks.root()),
+            Input::ScheduleExtended => self.observed.schedule_extended(chain, out),
+            Input::Stored(slot) => self.first_vote.was_stored(slot),
+            Input::LedgerReplayed => self.feed(TowerInput::Reexecuted, chain, out),
+
+            Input::GossipVote(from, transaction) => {
+                observed_votes::verify_if_relevant(from, transaction, &self.tower, chain, out);
+            }
+            Input::VerifiedVote(transaction) => self.count_vote(transaction, chain, out),
+            Input::DirectVote(transaction) => {
+                if chain.config.policies.votes.broadcasts {
+                    self.count_vote(transaction, chain, out);
+                }
+            }
+            Input::Announced(node, slots) => {
+                self.reserve.note_announced(node, slots, chain);
+                for &slot in slots {
+                    self.feed(TowerInput::Announced { node, slot }, chain, out);
+                }
+            }
+
+            Input::Duplicate(slot) => {
+                self.duplicates.proven(slot);
+                self.feed(TowerInput::Duplicate(slot), chain, out);
+            }
+            Input::Ancestors(hashes) => {
+                let state = LocalState::new(&self.tower, chain);
+                self.duplicates.ancestors_agreed(hashes, &state, out);
+            }
+            Input::Dumped(dumped) => self.dumped(dumped, chain, out),
+        }
+    }
+
+    /// Lets a node without a tower file vote, once it would have seen the votes of an earlier run.
+    pub(super) fn end_input(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        if self.is_listening && start::has_listened(self.votes(), self.tip(chain), chain) {
+            self.is_listening = false;
+            self.feed(TowerInput::CaughtUp, chain, out);
+        }
+    }
+
+    pub(super) fn poll_leader(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<LeaderStep> {
+        loop {
+            let is_saving_slots = |tip| self.reserve.holds(tip, &self.observed.cluster, chain);
+            let slot = match self.leader.poll(chain, is_saving_slots)? {
+                Next::Step(step) => return Some(step),
+                Next::Due(slot) => slot,
+            };
+
+            // If the cluster has not waited for this node, a block in this slot would only be a fork.
+            if chain.clock.can_catch_up() {
+                let slots_behind = reached_by_others(self.votes(), chain).get().saturating_sub(slot.get());
+                if slots_behind > 0 {
+                    tracing::info!(%slot, "skipped our leader slot: this node was late, and the cluster has moved on");
+                    self.leader.skip(slot);
+                    return Some(LeaderStep::CatchUp(slots_behind));
+                }
+            }
+
+            let Some(why) = self.reason_to_skip(slot, chain) else {
+                return Some(LeaderStep::Begin(self.leader.begin(slot, chain)));
+            };
+            tracing::info!(%slot, "skipped our leader slot: this node {why}");
+            self.report_unpropagated(slot, chain, out);
+            self.leader.skip(slot);
+        }
+    }
+
+    pub(super) fn expected(&self, chain: &ChainView<'_>) -> Expected<'_> {
+        let tip = self.tip(chain);
+        // The reserve is costly to check, and matters only once a whole slot has passed without a block.
+        let is_overdue = chain
+            .clock
+            .slot_end(tip.next())
+            .is_some_and(|end| chain.now.since(end) > chain.clock.slot_time());
+        Expected {
+            tip,
+            open: tip.next(),
+            timeouts: None,
+            is_saving_slots: is_overdue && self.is_saving_slots(chain),
+            awaits_hashes_since: self.leader.awaits_hashes_since(chain),
         }
     }
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
-        let mut leading = self.timeline.poll_timeout(chain);
+        let mut leading = self.leader.poll_timeout(chain);
         if leading.is_some() && self.is_saving_slots(chain) {
             leading = None;
         }
@@ -169,7 +198,7 @@ impl TowerBft {
 
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
         self.tower.check_invariants();
-        self.timeline.check_invariants();
+        self.leader.check_invariants();
         assert!(
             chain.root <= self.tower.root(),
             "the node has rooted {}, but its tower has not",
@@ -178,32 +207,20 @@ impl TowerBft {
     }
 
     pub(super) fn tip(&self, chain: &ChainView<'_>) -> Slot {
-        self.timeline.parent().unwrap_or(chain.forks.root())
+        self.leader.tip(chain)
     }
 
     /// The tip stays where it is while we lead, but our votes move on and may confirm a later block. A client that sees
     /// that confirmation must find the block at `processed` too, as it does in Agave.
     pub(super) fn processed(&self, chain: &ChainView<'_>) -> Slot {
-        let is_frozen = |slot: &Slot| chain.forks.get(*slot).is_some();
-        let chosen = self.timeline.next_parent.filter(is_frozen).unwrap_or(self.tip(chain));
-        match self.voting.last_cast.filter(is_frozen) {
-            Some(voted) if chain.forks.ancestor_not_above(chosen, voted) != Some(voted) => voted,
-            Some(_) | None => chosen,
+        let chosen = self.leader.chosen(chain);
+        if let Some(voted) = self.voting.last_cast
+            && chain.forks.get(voted).is_some()
+            && chain.forks.ancestor_not_above(chosen, voted) != Some(voted)
+        {
+            return voted;
         }
-    }
-
-    /// The slot that the clock would be in if the reserve had not stopped it.
-    pub(super) fn elapsed_slot(&self, chain: &ChainView<'_>) -> Slot {
-        let saved_slots = self.saved_time.div_duration_f64(self.slot_time()) as u64;
-        self.clock_slot(chain.now, chain).saturating_add(saved_slots)
-    }
-
-    pub(super) fn clock_slot(&self, now: Now, chain: &ChainView<'_>) -> Slot {
-        self.timeline.slot_at(now, chain)
-    }
-
-    pub(super) const fn slot_time(&self) -> Duration {
-        self.timeline.slot_time
+        chosen
     }
 
     pub(super) const fn votes(&self) -> &ClusterVotes {
@@ -212,7 +229,7 @@ impl TowerBft {
 
     /// A node keeps catching up for as long as a supermajority makes progress without it.
     pub(super) fn lag(&self, chain: &ChainView<'_>) -> Lag {
-        let may_give_up = !self.first_vote.others_advance(chain.now, self.slot_time());
+        let may_give_up = !self.first_vote.others_advance(chain.now, chain.clock.slot_time());
         self.votes().lag(chain.forks, may_give_up)
     }
 
@@ -221,119 +238,146 @@ impl TowerBft {
         Report::Tower(Box::new(report))
     }
 
-    fn add_epoch(&mut self, now: Now, bank: &Bank, epoch: Epoch, out: &mut Out) {
-        let Some(stakes) = bank.epoch_stakes(epoch) else { return };
-        let first = Slot::new(bank.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
-        self.feed(now, sundog_tower::Input::Epoch { first, stakes }, out);
-    }
-
-    fn announced(&mut self, node: Pubkey, slots: &[Slot], chain: &ChainView<'_>, out: &mut Out) {
-        self.reserve.note_announced(node, slots, chain);
-        for &slot in slots {
-            self.feed(chain.now, sundog_tower::Input::Announced { node, slot }, out);
-        }
-    }
-
-    fn cast(&mut self, vote: &TowerVote, chain: &ChainView<'_>, out: &mut Out) {
-        self.first_vote.cast.get_or_insert(vote.slot);
-        let processed = self.processed(chain);
-        let transaction = self.voting.cast(vote, self.clock_slot(chain.now, chain), chain, out);
-        out.is_view_stale |= self.processed(chain) != processed;
-        self.observed.count(&transaction, chain, out);
+    /// Gives the tower an input, and acts on its effects.
+    pub(crate) fn feed(&mut self, input: TowerInput, chain: &ChainView<'_>, out: &mut Out) {
+        let mut effects = Vec::new();
+        self.tower.handle(chain.now, input, &mut effects);
+        self.apply(effects, chain, out);
     }
 
     fn timeout(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         self.voting.publish_if_due(chain, out);
-        self.drive(|tower, effects| tower.handle_timeout(chain.now, effects), out);
-    }
-
-    fn feed(&mut self, now: Now, input: sundog_tower::Input, out: &mut Out) {
-        self.drive(|tower, effects| tower.handle(now, input, effects), out);
-    }
-
-    /// Runs one step of the tower, and queues its effects.
-    fn drive(&mut self, step: impl FnOnce(&mut Tower, &mut Vec<sundog_tower::Effect>), out: &mut Out) {
         let mut effects = Vec::new();
-        step(&mut self.tower, &mut effects);
+        self.tower.handle_timeout(chain.now, &mut effects);
+        self.apply(effects, chain, out);
+        self.leader.wake();
+    }
+
+    fn apply(&mut self, effects: Vec<TowerEffect>, chain: &ChainView<'_>, out: &mut Out) {
+        let mut cast = Vec::new();
         for effect in effects {
-            out.push(Effect::Queue(Step::Tower(TowerStep::Effect(effect))));
+            match effect {
+                TowerEffect::Save { id, bytes } => out.push(Effect::Save { id, bytes }),
+                TowerEffect::Vote {
+                    vote,
+                    blockhash_of,
+                    last_slot,
+                } => cast.extend(self.cast(vote, last_slot, blockhash_of, chain, out)),
+                TowerEffect::Root { slot } => out.push(Effect::Rooted(slot)),
+                TowerEffect::Reset { slot } => self.leader.build_on(slot),
+                TowerEffect::Confirmed { slot, hash } => {
+                    out.push(Effect::Confirmed(slot));
+                    // A root may take more slots than a short schedule has left, and a confirmed block is not rolled back.
+                    if let Some(Frozen { bank, .. }) = chain.forks.get(slot)
+                        && bank.hash() == hash
+                        && chain.depth_in_reserve(slot).is_some()
+                    {
+                        out.push(Effect::FixSchedule(Arc::clone(bank)));
+                    }
+                }
+                TowerEffect::Finalized { slot } => out.push(Effect::Finalized(slot)),
+                TowerEffect::OtherVersion { slot, hash } => {
+                    let state = LocalState::new(&self.tower, chain);
+                    self.duplicates.other_version(slot, hash, &state, out);
+                }
+                TowerEffect::Diverged(found) => out.event(Event::Diverged(Box::new(found))),
+                TowerEffect::Abandoned { slot, hash, root } => out.event(Event::Abandoned { slot, hash, root }),
+                TowerEffect::Abstained { slot, why } => self.voting.abstain(slot, why, out),
+            }
+        }
+
+        // Our vote counts like any other. Counting it runs the tower again, whose effects must follow those above.
+        for transaction in cast {
+            self.count_vote(&transaction, chain, out);
         }
     }
 
-    fn step(&mut self, step: TowerStep, chain: &ChainView<'_>, out: &mut Out) {
-        let state = &LocalState {
-            tower: &self.tower,
-            chain,
+    fn cast(
+        &mut self,
+        vote: VoteOnWire,
+        slot: Slot,
+        blockhash_of: Slot,
+        chain: &ChainView<'_>,
+        out: &mut Out,
+    ) -> Option<VersionedTransaction> {
+        if voting::is_stale(blockhash_of, self.votes(), chain) && self.lag(chain) != Lag::GaveUp {
+            out.counters().stale_votes += 1;
+            return None;
+        }
+
+        let processed = self.processed(chain);
+        let transaction = self.voting.cast(vote, slot, blockhash_of, chain, out)?;
+        self.first_vote.cast.get_or_insert(slot);
+        out.is_view_stale |= self.processed(chain) != processed;
+        Some(transaction)
+    }
+
+    /// Counts a verified vote toward optimistic confirmation.
+    fn count_vote(&mut self, transaction: &VersionedTransaction, chain: &ChainView<'_>, out: &mut Out) {
+        let Some(vote) = self.observed.add(transaction, chain, out) else {
+            return;
         };
-        match step {
-            TowerStep::Input(input) => self.feed(chain.now, input, out),
-            TowerStep::Effect(effect) => self.tower_effect(effect, chain, out),
-            TowerStep::Dumped { slot, proven } => {
-                self.replan(chain, out);
-                self.feed(chain.now, sundog_tower::Input::Forgotten { slot, proven }, out);
-            }
-            TowerStep::Trace(slot) => self.duplicates.trace(slot, state, out),
-            TowerStep::GiveUp => self.duplicates.expire_repairs(state, out),
-            TowerStep::Review => {
-                self.duplicates.review(state, out);
+        let Some(slot) = vote.last_slot() else { return };
+        let vote_account = vote.vote_account;
+        let seen = TowerInput::VoteSeen {
+            vote_account,
+            slot: Slot::new(slot),
+            hash: vote.hash,
+            block_id: vote.block_id,
+        };
+        self.feed(seen, chain, out);
 
-                // Only a supermajority without our stake finalizes blocks without us. Any less needs our votes, and
-                // our blocks to carry them if we are locked out on another fork.
-                let us = chain.config.vote_account();
-                let others_voted = self
-                    .votes()
-                    .reached_without(us, StakeThreshold::OverTwoThirds, chain.forks);
-                if let Some(voted) = others_voted {
-                    self.first_vote.others_voted(chain.now, voted);
-                }
-                self.observed
-                    .cluster
-                    .track_lag(chain.now, self.timeline.slot_time, chain.forks);
-            }
+        if chain.config.vote_account() == Some(vote_account) {
+            let ours = VoterState {
+                vote_account,
+                stake: 0,
+                lockouts: vote.slots,
+                root: vote.root,
+                last_timestamp: vote.timestamp.unwrap_or_default(),
+            };
+            self.feed(TowerInput::OwnVote(ours), chain, out);
         }
     }
 
-    fn tower_effect(&mut self, effect: sundog_tower::Effect, chain: &ChainView<'_>, out: &mut Out) {
-        use sundog_tower::Effect as E;
-        match effect {
-            E::Save { id, bytes } => out.push(Effect::Save { id, bytes }),
-            E::Vote { blockhash_of, .. }
-                if voting::is_stale(blockhash_of, self.votes(), chain) && self.lag(chain) != Lag::GaveUp =>
-            {
-                out.counters().stale_votes += 1;
-            }
-            E::Vote {
-                vote,
-                blockhash_of,
-                last_slot,
-            } => {
-                if let Some(vote) = self.voting.prepare(vote, last_slot, blockhash_of, chain) {
-                    out.push(Effect::Vote(OurVote::Tower(Box::new(vote))));
-                }
-            }
-            E::Root { slot } => out.push(Effect::Rooted(slot)),
-            E::Reset { slot } => self.build_on(slot, chain, out),
-            E::Confirmed { slot, hash } => {
-                out.push(Effect::Confirmed(slot));
-                // A root may take more slots than a short schedule has left, and a confirmed block is not rolled back.
-                if let Some(Frozen { bank, .. }) = chain.forks.get(slot)
-                    && bank.hash() == hash
-                    && chain.depth_in_reserve(slot).is_some()
-                {
-                    out.push(Effect::FixSchedule(Arc::clone(bank)));
-                }
-            }
-            E::Finalized { slot } => out.push(Effect::Finalized(slot)),
-            E::OtherVersion { slot, hash } => {
-                let state = LocalState {
-                    tower: &self.tower,
-                    chain,
-                };
-                self.duplicates.other_version(slot, hash, &state, out);
-            }
-            E::Diverged(found) => out.event(Event::Diverged(Box::new(found))),
-            E::Abandoned { slot, hash, root } => out.event(Event::Abandoned { slot, hash, root }),
-            E::Abstained { slot, why } => self.voting.abstain(slot, why, out),
+    fn add_epoch(&mut self, bank: &Bank, epoch: Epoch, chain: &ChainView<'_>, out: &mut Out) {
+        let Some(stakes) = bank.epoch_stakes(epoch) else { return };
+        let first = Slot::new(bank.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
+        self.feed(TowerInput::Epoch { first, stakes }, chain, out);
+    }
+
+    fn dumped(&mut self, dumped: Dumped, chain: &ChainView<'_>, out: &mut Out) {
+        for slot in dumped.dead_orphans {
+            self.feed(TowerInput::Forgotten { slot, proven: false }, chain, out);
+        }
+        let forgotten = TowerInput::Forgotten {
+            slot: dumped.slot,
+            proven: dumped.is_proven,
+        };
+        self.feed(forgotten, chain, out);
+        self.leader.replan();
+    }
+
+    /// Whether this node leads no slot for now, so that the leader schedule lasts until the cluster is back.
+    fn is_saving_slots(&self, chain: &ChainView<'_>) -> bool {
+        !chain.producer.is_busy() && self.reserve.holds(self.tip(chain), self.votes(), chain)
+    }
+
+    /// Why we cannot lead `slot`, worded to follow "this node".
+    fn reason_to_skip(&self, slot: Slot, chain: &ChainView<'_>) -> Option<String> {
+        if let Some(why) = chain.producer.obstacle(slot, chain.config, chain.turbine) {
+            return Some(why.to_owned());
+        }
+        let obstacle = self.leader_obstacle(slot, chain, &Timeline::default())?;
+        Some(obstacle.hold().to_string())
+    }
+
+    fn report_unpropagated(&self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
+        let parent = self.tip(chain);
+        if let Some(last) = self.tower.newest_own(parent)
+            && !self.tower.may_build(parent, slot)
+        {
+            out.counters().unpropagated += 1;
+            out.event(Event::Unpropagated { slot, last });
         }
     }
 
@@ -361,7 +405,7 @@ impl TowerBft {
 
         let is_in_reserve = chain.depth_in_reserve(chain.forks.highest()).is_some();
         self.tower.keep_lockouts_short(is_in_reserve);
-        self.feed(chain.now, sundog_tower::Input::Frozen(block), out);
+        self.feed(TowerInput::Frozen(block), chain, out);
     }
 
     fn maintain(&mut self, chain: &ChainView<'_>, out: &mut Out) {
@@ -373,13 +417,22 @@ impl TowerBft {
             out.turbine(sundog_turbine::Input::OwnAgain { shreds });
         }
 
+        let state = LocalState::new(&self.tower, chain);
+        self.duplicates.expire_repairs(&state, out);
+        self.duplicates.review(&state, out);
+
         // The newest votes may all be for blocks that are not duplicate-confirmed, and no trace begins at those.
         let mut voted = self.observed.wanted(chain).into_iter().collect_set();
         voted.extend(self.tower.newest_chosen().filter(|slot| chain.forks.lacks(*slot)));
-        for slot in voted {
-            out.push(Effect::Then(Step::Tower(TowerStep::Trace(slot))));
+        self.duplicates.trace(&voted, &state, out);
+
+        // Only a supermajority without our stake finalizes blocks without us. Any less needs our votes, and our blocks to
+        // carry them if we are locked out on another fork.
+        let us = chain.config.vote_account();
+        let cluster = &mut self.observed.cluster;
+        if let Some(voted) = cluster.reached_without(us, StakeThreshold::OverTwoThirds, chain.forks) {
+            self.first_vote.others_voted(chain.now, voted);
         }
-        out.push(Effect::Then(Step::Tower(TowerStep::GiveUp)));
-        out.push(Effect::Then(Step::Tower(TowerStep::Review)));
+        cluster.track_lag(chain.now, chain.clock.slot_time(), chain.forks);
     }
 }

@@ -1,18 +1,17 @@
 //! Vote transactions outside of blocks: they confirm blocks, and show which blocks this node must repair.
 
-use super::step::TowerStep;
 use crate::{
     consensus::{
         chain_view::ChainView,
         cluster_votes::ClusterVotes,
-        ports::{Effect, Out, Step},
+        ports::{Effect, Out},
     },
     job::Job,
     ports::Event,
 };
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeMap, sync::Arc};
-use sundog_tower::{Consensus, Input, VoterState};
+use sundog_tower::Consensus;
 use sundog_turbine::Status;
 use sundog_types::{
     Pubkey, Slot,
@@ -36,11 +35,16 @@ pub(crate) struct ObservedVotes {
 }
 
 impl ObservedVotes {
-    /// Counts a verified vote toward optimistic confirmation, and requests its block if this node lacks it.
-    pub(super) fn count(&mut self, transaction: &VersionedTransaction, chain: &ChainView<'_>, out: &mut Out) {
-        let Some(parsed) = parse_vote(transaction) else { return };
+    /// Notes a verified vote, and requests its block if this node lacks it. Returns the vote if it counts.
+    pub(super) fn add(
+        &mut self,
+        transaction: &VersionedTransaction,
+        chain: &ChainView<'_>,
+        out: &mut Out,
+    ) -> Option<VoteOnWire> {
+        let parsed = parse_vote(transaction)?;
         if !is_authorized(&parsed, chain) {
-            return;
+            return None;
         }
         let ParsedVote {
             vote_account, voted, ..
@@ -68,29 +72,10 @@ impl ObservedVotes {
         }
         self.cluster.highest_seen = self.cluster.highest_seen.max(slot);
         announce_missing_blocks(&voted, chain, out);
-
-        let seen = Input::VoteSeen {
-            vote_account,
-            slot,
-            hash: voted.hash,
-            block_id: voted.block_id,
-        };
-        out.push(Effect::Then(Step::Tower(TowerStep::Input(seen))));
-        if chain.config.vote_account() == Some(vote_account) {
-            let last_timestamp = voted.timestamp.unwrap_or_default();
-            let ours = VoterState {
-                vote_account,
-                stake: 0,
-                lockouts: voted.slots,
-                root: voted.root,
-                last_timestamp,
-            };
-            out.push(Effect::Then(Step::Tower(TowerStep::Input(Input::OwnVote(ours)))));
-        }
-
         if chain.forks.lacks(slot) {
             out.turbine(sundog_turbine::Input::Wanted(self.wanted(chain)));
         }
+        Some(voted)
     }
 
     /// A longer schedule brings repair closer to the distant votes.

@@ -47,12 +47,12 @@ impl TowerBft {
                 Cause::Propagation,
                 "its last block has not propagated to more than a third of the stake",
             )
-        } else if self.saved_time > self.slot_time() * STALLED_SLOTS as u32 && self.is_saving_slots(chain) {
+        } else if chain.clock.slots_waited_for_reserve() >= STALLED_SLOTS && self.is_saving_slots(chain) {
             obstacle(
                 Cause::Propagation,
                 "the leader schedule is short, and too little stake has the last blocks",
             )
-        } else if needs_vote && self.first_vote.must_wait(chain.now, self.slot_time()) {
+        } else if needs_vote && self.first_vote.must_wait(chain.now, chain.clock.slot_time()) {
             obstacle(Cause::Starting, "none of its votes has landed since it started")
         } else if chain.config.leads_without_vote && self.votes().may_repeat_block(slot, chain) {
             obstacle(
@@ -65,14 +65,14 @@ impl TowerBft {
     }
 
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
-        let clock = self.clock_slot(chain.now, chain);
+        let clock = chain.clock_slot();
         let mut obstacles = Vec::new();
         if let Some(decision) = self.tower.decision() {
             obstacles.extend(abstention(decision, clock, timeline));
         }
 
         let stalled_after = chain.confirmed.saturating_add(STALLED_SLOTS);
-        if !obstacles.is_empty() || self.elapsed_slot(chain) > stalled_after {
+        if !obstacles.is_empty() || chain.clock.elapsed_slot(chain.now, chain.leaders) > stalled_after {
             obstacles.extend(self.bad_block(chain, timeline));
             obstacles.extend(self.absent_stake(chain));
         }

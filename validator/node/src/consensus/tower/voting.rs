@@ -2,21 +2,18 @@
 
 use crate::{
     config::Config,
-    consensus::{
-        chain_view::ChainView,
-        cluster_votes::ClusterVotes,
-        ports::{Out, TowerVote},
-    },
-    ports::Effect,
+    consensus::{chain_view::ChainView, cluster_votes::ClusterVotes, ports::Out},
+    ports::{Effect, Event},
 };
 use bytes::Bytes;
+use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
-use std::{net::SocketAddr, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_gulfstream::Source;
 use sundog_runtime::{Bank, VoteAccount};
 use sundog_tower::{Abstain, VoterState};
 use sundog_types::{
-    Now, Pubkey, Slot, StakeThreshold,
+    Hash, Now, Pubkey, Slot, StakeThreshold,
     peer::Socket,
     vote::{VoteOnWire, tower_sync_transaction},
 };
@@ -44,29 +41,61 @@ pub(super) struct Voting {
 }
 
 impl Voting {
-    /// Finds the blockhash and the key for a vote that is durable in the tower.
-    pub(super) fn prepare(
+    /// Signs a vote for `slot` that is durable in the tower, and sends it to gossip and to the next leaders.
+    pub(super) fn cast(
         &mut self,
-        vote: VoteOnWire,
+        mut vote: VoteOnWire,
         slot: Slot,
         blockhash_of: Slot,
         chain: &ChainView<'_>,
-    ) -> Option<TowerVote> {
-        let voter = chain.config.voter.as_ref()?;
+        out: &mut Out,
+    ) -> Option<VersionedTransaction> {
         let bank = &chain.forks.get(blockhash_of)?.bank;
-        if chain.config.is_hot_spare(bank) {
+        let key = self.key(bank, chain.config)?;
+        let restrictions = chain.config.restrictions;
+        if restrictions.omits_block_ids {
+            vote.block_id = Hash::default();
+        }
+
+        // The lockout of a withheld vote applies all the same, so observers must know of it. The next vote includes it.
+        let vote = Arc::new(vote);
+        out.event(Event::Voted {
+            slot,
+            root: vote.root.map_or(Slot::ZERO, Slot::new),
+            vote: Arc::clone(&vote),
+        });
+        if restrictions.withholds_tower_votes {
+            return None;
+        }
+
+        let transaction = tower_sync_transaction(&vote, bank.last_blockhash(), &chain.config.key, key);
+        out.counters().votes += 1;
+        self.last_cast = Some(slot);
+        self.unpublished = Some((slot, transaction.clone()));
+        self.publish_if_due(chain, out);
+        if let Some(bytes) = offer_to_leader(&transaction, out) {
+            for to in recipients(chain) {
+                out.external(Effect::SendUdp {
+                    socket: Socket::TpuVote,
+                    to,
+                    bytes: bytes.clone(),
+                });
+            }
+        }
+        Some(transaction)
+    }
+
+    /// The key that signs our votes on this bank, if this node votes there and has it.
+    fn key<'a>(&mut self, bank: &Bank, config: &'a Config) -> Option<&'a Keypair> {
+        let voter = config.voter.as_ref()?;
+        if config.is_hot_spare(bank) {
             return None;
         }
 
         match voter.key(bank) {
             Ok(key) => {
                 self.missing_voter = None;
-                Some(TowerVote {
-                    vote,
-                    slot,
-                    blockhash: bank.last_blockhash(),
-                    key: key.clone(),
-                })
+                Some(key)
             }
             Err(authorized) => {
                 let previous = self.missing_voter.replace(authorized);
@@ -77,33 +106,6 @@ impl Voting {
                 None
             }
         }
-    }
-
-    /// Signs a vote, and sends it to gossip and to the leaders from the slot `clock` on.
-    pub(super) fn cast(
-        &mut self,
-        ours: &TowerVote,
-        clock: Slot,
-        chain: &ChainView<'_>,
-        out: &mut Out,
-    ) -> VersionedTransaction {
-        let transaction = tower_sync_transaction(&ours.vote, ours.blockhash, &chain.config.key, &ours.key);
-        out.event(ours.event());
-        out.counters().votes += 1;
-        self.last_cast = Some(ours.slot);
-
-        self.unpublished = Some((ours.slot, transaction.clone()));
-        self.publish_if_due(chain, out);
-        if let Some(bytes) = offer_to_leader(&transaction, out) {
-            for to in recipients(clock, chain) {
-                out.external(Effect::SendUdp {
-                    socket: Socket::TpuVote,
-                    to,
-                    bytes: bytes.clone(),
-                });
-            }
-        }
-        transaction
     }
 
     pub(super) fn publish_if_due(&mut self, chain: &ChainView<'_>, out: &mut Out) {
@@ -178,7 +180,8 @@ fn offer_to_leader(vote: &VersionedTransaction, out: &mut Out) -> Option<Bytes> 
 }
 
 /// The next leaders, and the other nodes too if votes are broadcast.
-fn recipients(clock: Slot, chain: &ChainView<'_>) -> Vec<SocketAddr> {
+fn recipients(chain: &ChainView<'_>) -> Vec<SocketAddr> {
+    let clock = chain.clock_slot();
     let mut leaders: Vec<Pubkey> = LEADER_OFFSETS
         .iter()
         .filter_map(|offset| chain.leaders.leader(clock.saturating_add(*offset)))

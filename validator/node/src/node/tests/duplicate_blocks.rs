@@ -2,11 +2,11 @@ use crate::{
     Effect, Event,
     consensus::{
         Consensus as Running,
-        ports::{Input as Consensus, Step},
-        tower::{TowerBft, step::TowerStep},
+        ports::Input as Consensus,
+        tower::{TowerBft, input::Input as Tower},
     },
     replay::Input as Replay,
-    test_harness::{TestHarness, id_of},
+    test_harness::{TestHarness, feed_tower, id_of},
 };
 use solana_signer::Signer as _;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -86,6 +86,7 @@ fn an_orphan_is_replaced_even_if_no_latest_vote_names_the_other_version() {
     harness.vote(9, OTHER, OTHER);
     assert!(tower(&harness).observed.cluster.latest.is_empty() && harness.node.turbine.block_id(slot).is_some());
     harness.node.consensus(Consensus::Maintain);
+    harness.finish();
     assert!(harness.node.turbine.is_chosen(slot) && harness.node.turbine.block_id(slot).is_none());
 }
 
@@ -129,11 +130,10 @@ fn replaces_stranded_block(prepare: impl FnOnce(&mut TestHarness, Slot)) -> bool
             hash: OTHER,
             block_id,
         };
-        harness
-            .node
-            .consensus(Consensus::Step(Step::Tower(TowerStep::Input(seen))));
+        feed_tower(&mut harness.node, seen);
     }
     harness.node.consensus(Consensus::Maintain);
+    harness.finish();
     harness.node.turbine.is_chosen(stranded)
 }
 
@@ -141,7 +141,7 @@ fn replaces_stranded_block(prepare: impl FnOnce(&mut TestHarness, Slot)) -> bool
 fn a_leaders_own_vote_lets_a_stranded_node_trace_its_ancestors() {
     assert!(replaces_stranded_block(|_, _| ()));
     assert!(
-        !replaces_stranded_block(|harness, slot| harness.node.consensus(Consensus::Duplicate(slot))),
+        !replaces_stranded_block(|harness, slot| harness.node.tower(Tower::Duplicate(slot))),
         "it equivocated"
     );
 }
@@ -298,7 +298,7 @@ fn a_dead_block_that_was_voted_for_or_that_peers_agree_on_is_fetched_again() {
         if voted {
             harness.vote(9, OTHER, id_of(&block));
         } else {
-            harness.node.consensus(Consensus::Ancestors(&[(slot, OTHER)]));
+            harness.node.tower(Tower::Ancestors(&[(slot, OTHER)]));
         }
         harness.finish();
         assert!(

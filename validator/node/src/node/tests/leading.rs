@@ -1,10 +1,6 @@
 use crate::{
     Effect, Event, Node,
-    consensus::{
-        Consensus as Running,
-        ports::{Input as Consensus, Step},
-        tower::{step::TowerStep, timeline::Timeline},
-    },
+    consensus::Consensus,
     fixture::empty_block,
     producer::{block::WorkingBlock, ports::Input as Produce},
     replay::{Input as Replay, progress::NewBlock},
@@ -16,17 +12,13 @@ use sundog_ledger::{Ledger, MemoryStore};
 use sundog_poh::{RecorderEffect, RecorderInput};
 use sundog_types::{Hash, Pubkey, Slot, TickHeight, stages::Stage, store::Store as _};
 
-fn timeline(node: &Node) -> &Timeline {
-    let Running::Tower(tower) = &node.consensus else {
+/// Acts as if the tower had chosen this block.
+fn build_on(node: &mut Node, slot: Slot) {
+    let Consensus::Tower(tower) = &mut node.consensus else {
         panic!("Tower BFT runs")
     };
-    &tower.timeline
-}
-
-fn build_on(node: &mut Node, slot: Slot) {
-    node.consensus(Consensus::Step(Step::Tower(TowerStep::Effect(
-        sundog_tower::Effect::Reset { slot },
-    ))));
+    tower.leader.build_on(slot);
+    node.lead();
 }
 
 /// The only validator, in the middle of producing a block. It has sent at least one FEC set of that block.
@@ -153,19 +145,20 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
     };
     node.replay(Replay::Insert(Box::new(block)));
 
-    // Only the reset below is to reach the timeline.
+    // Only the reset below is to reach the leader.
     node.queue.clear();
     build_on(node, other);
     assert!(
-        node.producer.block().is_some() && timeline(node).next_parent == Some(other),
+        node.producer.block().is_some() && node.tip() == parent,
         "a reset alone lets it go on"
     );
 
     node.replay(Replay::Root(other));
     node.produce(Produce::Pruned);
+    node.lead();
     let next = node.producer.block().map(|block| block.parent);
     assert!(next.is_none_or(|parent| parent == other) && node.producer.freezing().is_none());
-    assert_eq!(timeline(node).parent(), Some(other));
+    assert_eq!((node.tip(), node.clock.origin().slot), (other, other.next()));
     let died = |effect: &Effect| matches!(effect, Effect::Event(Event::Dead { slot: dead, .. }) if *dead == slot);
     assert!(node.out.iter().any(died), "it says so");
 
@@ -199,9 +192,9 @@ fn the_recorder_restarts_when_the_tower_leaves_our_block_and_when_it_returns() {
     let mut height = block.bank.as_ref().expect("it was chosen so").tick_height();
     while height < TickHeight::end_of(slot, ticks_per_slot) {
         height = height.next();
-        let generation = timeline(&harness.node).generation;
+        let generation = harness.node.producer.recorder().generation;
         let hash = Hash::new_from_array([1; 32]);
-        harness.node.consensus(Consensus::Poh(RecorderEffect::Tick {
+        harness.node.produce(Produce::Poh(RecorderEffect::Tick {
             generation,
             height,
             num_hashes: 8,

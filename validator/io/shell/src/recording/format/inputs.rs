@@ -120,7 +120,7 @@ impl Input {
     pub(crate) fn of(input: &Live) -> Option<Self> {
         Some(match *input {
             Live::Done(Done::Numbered(job, _)) => Self::Done(job),
-            Live::Done(_) => return None,
+            Live::Done(_) | Live::Notice(_) => return None,
             Live::Poh(ref output) => Self::Poh(output.clone().into()),
             Live::Gossip { from, ref bytes } => Self::Gossip {
                 from,

@@ -103,6 +103,9 @@ impl Start {
             },
             sync: self.sync.into(),
             retention: self.retention.into(),
+            // These two have records of their own.
+            timing: Default::default(),
+            leads_without_vote: false,
             health_distance_slots: self.health_distance_slots,
             seed: self.seed,
         })

@@ -1,6 +1,7 @@
 //! What a validator reads from its settings and its disk before it binds a port.
 
 use super::options::Options;
+use super::timing;
 use anyhow::{Context as _, bail};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -13,7 +14,8 @@ use sundog_bootstrap::{
 use sundog_config::{Settings, limits::packet_limits};
 use sundog_ledger::Ledger;
 use sundog_node::{
-    Boot, BootError, GossipSettings, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter, failover::SavedVotes,
+    Boot, BootError, GossipSettings, RestartOrder, Retention, SyncBounds, Timing, TowerPolicy, Voter,
+    failover::SavedVotes,
 };
 use sundog_runtime::{Bank, GenesisConfig};
 use sundog_storage::{
@@ -126,6 +128,7 @@ impl<'a> Startup<'a> {
             store: Arc::clone(&self.store),
             restart: self.restart.clone(),
             addresses,
+            timing: timing::measure(self.settings, &self.genesis),
         }
     }
 }
@@ -137,6 +140,7 @@ pub(crate) struct BootTemplate {
     store: Arc<FjallStore>,
     restart: RestartOrder,
     addresses: Addresses,
+    pub timing: Timing,
 }
 
 impl BootTemplate {
@@ -167,6 +171,8 @@ impl BootTemplate {
             sync: sync_bounds(settings),
             retention: retention(settings),
             health_distance_slots: settings.health_distance_slots(),
+            timing: self.timing,
+            leads_without_vote: !settings.wait_for_vote(),
             seed: random_seed(),
         }
     }

@@ -8,7 +8,7 @@ use std::{
 use sundog_config::Settings;
 use sundog_node::Timing;
 use sundog_poh::Chain;
-use sundog_runtime::{Bank, rules::SlotTime};
+use sundog_runtime::{Bank, GenesisConfig, rules::SlotTime};
 use sundog_types::Hash;
 
 /// A sample takes well under a millisecond, so most samples are not preempted.
@@ -16,23 +16,24 @@ const SAMPLE_HASHES: u32 = 2_000;
 /// Only the fastest sample counts. Otherwise a node that started on a busy machine would lengthen its slots for good.
 const SAMPLES: usize = 8;
 
-pub(super) fn measure(settings: &Settings, root: &Bank) -> Timing {
+pub(super) fn measure(settings: &Settings, genesis: &GenesisConfig) -> Timing {
     let mut timing = Timing {
         shares_machine: settings.shared_machine(),
         ..Timing::default()
     };
-    if root.hashes_per_tick().is_none() || root.consensus().has_certificates() {
-        return timing;
+    if genesis.hashes_per_tick().is_some() && !genesis.consensus().has_certificates() {
+        timing.hashes_per_second = hashes_per_second();
     }
+    timing
+}
 
-    timing.hashes_per_second = hashes_per_second();
+pub(super) fn warn_if_slow(timing: Timing, root: &Bank) {
     let ticks = root.ticks_per_slot();
     let current = shortfall("this chain asks", root.slot_time(root.slot().next()), ticks, timing);
     let coming = shortfall("a coming feature gate asks", root.final_slot_time(), ticks, timing);
     if let Some(warning) = current.or(coming) {
         tracing::warn!("{warning}");
     }
-    timing
 }
 
 fn hashes_per_second() -> Option<NonZeroU64> {

@@ -162,6 +162,7 @@ async fn run_node(
     let signer = boot.signer();
     let (node, effects) = boot.start(signer, now)?;
     startup.check_tower(has_tower, node.slots().root_bank())?;
+    timing::warn_if_slow(template.timing, node.slots().root_bank());
 
     // The root may predate a key rotation, so a voter with a tower counts as voting too.
     let role = if Incumbent(&node).votes() || (has_tower && startup.voter.is_some()) {
@@ -192,15 +193,12 @@ async fn run_node(
         settings.max_peers,
         settings.entrypoint_addresses(),
     ));
-    let timing = timing::measure(settings, node.slots().root_bank());
     let node = StartedNode {
         node,
         effects,
         ends,
         recording,
         failover,
-        timing,
-        leads_without_vote: !settings.wait_for_vote(),
     };
     let components = Components {
         node,

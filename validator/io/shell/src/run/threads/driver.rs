@@ -14,7 +14,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_faults::Fault;
 use sundog_handles::{lanes::Ends, notes::NoteWriter};
 use sundog_net::udp::OutgoingShred;
-use sundog_node::{Effect, Event, Node, Timing};
+use sundog_node::{Effect, Event, Node, Notice};
 use sundog_runtime::bank::retained;
 use sundog_turbine::sync;
 use sundog_types::Pubkey;
@@ -34,8 +34,6 @@ pub(crate) struct StartedNode {
     pub ends: Ends,
     pub recording: Writer,
     pub failover: Failover,
-    pub timing: Timing,
-    pub leads_without_vote: bool,
 }
 
 /// The effects that wait for the end of their round.
@@ -55,8 +53,6 @@ impl World {
             ends,
             mut recording,
             mut failover,
-            timing,
-            leads_without_vote,
         } = started;
         let shell = self.shell.clone();
         let ends = &ends;
@@ -71,7 +67,6 @@ impl World {
         };
         let mut note_writer = NoteWriter::new(&node.identity(), Arc::clone(&shell.notes));
         let mut driven = Driven::new(node);
-        recording.configure(&mut driven, timing, leads_without_vote, &mut effects);
         let mut round = Round {
             now: shell.clock.now(),
             ..Round::default()
@@ -84,7 +79,7 @@ impl World {
                 note_writer.see(round.now.unix_ms, &effect);
                 self.defer_or_carry_out(effect, &mut deferred, &mut recording);
             }
-            deferred.jobs.pool_only = driven.saboteur.conduct().cpu_factor().is_some();
+            deferred.jobs.pool_only = driven.faults().is_some_and(|faults| faults.cpu_factor().is_some());
             self.flush_deferred(&mut deferred, ends);
 
             let context = NodeContext {
@@ -98,7 +93,6 @@ impl World {
                 Ok(Some(first_effects)) => {
                     // The node was replaced. Its successor's first effects come before any input.
                     effects = first_effects;
-                    recording.configure(&mut driven, timing, leads_without_vote, &mut effects);
                     note_writer = NoteWriter::new(&driven.node.identity(), Arc::clone(&shell.notes));
                     continue;
                 }
@@ -112,15 +106,14 @@ impl World {
 
             // Sleep until an input arrives or a timer is due.
             let now = shell.clock.now();
-            let Driven { node, saboteur } = &driven;
-            ends.set_client_interval(node.client_interval());
-            let wait = match saboteur.poll_wakeup(node) {
+            ends.set_client_interval(driven.node.client_interval());
+            let wait = match driven.poll_wakeup() {
                 Some(due) => due.since(now).min(SLEEP_MAX),
                 None => SLEEP_MAX,
             };
             let is_open = ends.take(wait, &mut round.inputs);
             if !is_open || self.feed.closed() {
-                node.shut_down(&mut effects);
+                driven.node.shut_down(&mut effects);
                 for effect in effects.drain(..) {
                     self.carry_out(effect);
                 }
@@ -130,24 +123,21 @@ impl World {
             let previous_round = round.now;
             round.now = shell.clock.now();
             round.conduct = match shell.faults.conduct() {
-                Some(conduct) if *conduct != *saboteur.conduct() => Some(conduct.as_ref().clone()),
+                Some(conduct) if driven.faults() != Some(&conduct) => Some(conduct.as_ref().clone()),
                 _ => None,
             };
+            round.diversions = shell.faults.take_diversions();
 
-            // Changes from outside reach the node through the recording, so that a replay sees them too.
             let overslept = round.now.since(previous_round).saturating_sub(wait);
             if self.was_paused(overslept) {
-                recording.note_pause(&mut driven);
+                round.notices.push(Notice::Paused);
             }
             if let Some(addresses) = self.take_new_entrypoints() {
                 // The node that boots after a change of identity needs them too.
                 failover.set_entrypoints(addresses.clone());
-                recording.set_entrypoints(&mut driven, addresses);
+                round.notices.push(Notice::Entrypoints(addresses));
             }
-            driven.node.expect_shreds(ends.prehashed());
-            for diversion in shell.faults.take_diversions() {
-                recording.divert(&mut driven, diversion);
-            }
+            round.notices.push(Notice::ParsedShreds(ends.prehashed()));
 
             recording.step(&mut driven, &mut round, &mut effects);
         }

@@ -1,49 +1,84 @@
 //! One round of a node's thread, shared by live runs and the replay of recordings.
 
-use sundog_faults::NodeFaults;
-use sundog_node::{Effect, Input, Node, Saboteur};
-use sundog_types::Now;
+use sundog_faults::{Diversion, NodeFaults};
+use sundog_node::{Effect, Input, Node, Notice, Saboteur};
+use sundog_types::{Machine as _, Now};
 
 /// The time and the inputs of one round.
 #[derive(Default)]
 pub struct Round {
     pub now: Now,
+    /// What the node must know before these inputs.
+    pub notices: Vec<Notice>,
+    /// The transactions to lose or delay from now on.
+    pub diversions: Vec<Diversion>,
     /// The faults to inject from now on, if they have changed.
     pub conduct: Option<NodeFaults>,
     pub inputs: Vec<Input>,
 }
 
-/// A node, and the saboteur that injects faults into it.
+/// A node, and the saboteur around it.
 pub struct Driven {
     pub node: Node,
-    pub saboteur: Saboteur,
+    /// `None` until a round has faults, which it never has without `--faults`.
+    saboteur: Option<Saboteur>,
 }
 
 impl Driven {
-    /// Wraps a node, with no faults injected.
     #[must_use]
-    pub fn new(node: Node) -> Self {
-        Self {
-            node,
-            saboteur: Saboteur::default(),
+    pub const fn new(node: Node) -> Self {
+        Self { node, saboteur: None }
+    }
+
+    /// The injected faults.
+    pub(crate) fn faults(&self) -> Option<&NodeFaults> {
+        self.saboteur.as_ref().map(Saboteur::conduct)
+    }
+
+    /// When the thread must wake up, if no input arrives first.
+    pub(crate) fn poll_wakeup(&self) -> Option<Now> {
+        match &self.saboteur {
+            Some(saboteur) => saboteur.poll_wakeup(&self.node),
+            None => self.node.poll_wakeup(),
         }
     }
 
     /// Hands a round's inputs to the node, and then runs the timers that are due.
     pub fn step(&mut self, round: &mut Round, effects: &mut Vec<Effect>) {
-        let Self { node, saboteur } = self;
-        if let Some(conduct) = round.conduct.take() {
-            saboteur.set(node, conduct);
+        let node = &mut self.node;
+        for notice in round.notices.drain(..) {
+            node.handle(round.now, Input::Notice(notice), effects);
         }
 
-        // An injected clock skew shifts the wall clock, but not the monotonic one.
-        let now = Now {
-            unix_ms: round.now.unix_ms.saturating_add_signed(saboteur.conduct().skew_ms()),
-            ..round.now
-        };
-        for input in round.inputs.drain(..) {
-            saboteur.handle(node, now, input, effects);
+        if self.saboteur.is_some() || round.conduct.is_some() || !round.diversions.is_empty() {
+            step_with_faults(node, self.saboteur.get_or_insert_default(), round, effects);
+            return;
         }
-        saboteur.handle_timeout(node, now, effects);
+
+        for input in round.inputs.drain(..) {
+            node.handle(round.now, input, effects);
+        }
+        if node.poll_timeout().is_some_and(|due| round.now.reached(due)) {
+            node.handle_timeout(round.now, effects);
+        }
     }
+}
+
+fn step_with_faults(node: &mut Node, saboteur: &mut Saboteur, round: &mut Round, effects: &mut Vec<Effect>) {
+    for diversion in round.diversions.drain(..) {
+        saboteur.divert(node, diversion);
+    }
+    if let Some(conduct) = round.conduct.take() {
+        saboteur.set(node, conduct);
+    }
+
+    // An injected clock skew shifts the wall clock, but not the monotonic one.
+    let now = Now {
+        unix_ms: round.now.unix_ms.saturating_add_signed(saboteur.conduct().skew_ms()),
+        ..round.now
+    };
+    for input in round.inputs.drain(..) {
+        saboteur.handle(node, now, input, effects);
+    }
+    saboteur.handle_timeout(node, now, effects);
 }

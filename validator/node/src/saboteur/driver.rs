@@ -1,25 +1,32 @@
 //! Drives a node through a [`Saboteur`], which injects faults by changing its inputs and effects.
 //!
-//! Only this file knows both. The faults themselves get a read-only [`NodeView`], or the one part that they change.
+//! Only this file holds the node. The faults themselves get a read-only [`NodeView`] of it.
 
-use super::Node;
-use crate::ports::{Effect, Input};
-use crate::saboteur::{Saboteur, view::Moment, view::NodeView};
-use sundog_faults::{Diversion, Fault, NodeFaults};
+use super::{
+    Saboteur,
+    view::{Moment, NodeView},
+};
+use crate::{Effect, Input, Node, Notice, Restrictions};
+use sundog_faults::{Diversion, Fault, NodeFaults, Withheld};
 use sundog_types::{Effects, Machine as _, Now, machine::earliest};
 
 impl Saboteur {
     /// Replaces the node's faults. The caller must apply those of the clock, the CPU and the disk.
     pub fn set(&mut self, node: &mut Node, node_faults: NodeFaults) {
-        node.producer.is_disabled = node_faults.has(&Fault::Skip) || node_faults.lag().is_some();
-        node.omissions.set(&node_faults);
-        node.slowdown.set(&node_faults, node.running_time);
-        self.set_faults(node_faults, node.now, node.consensus.slot_time());
+        let restrictions = Restrictions {
+            skips_leader_slots: node_faults.has(&Fault::Skip) || node_faults.lag().is_some(),
+            withholds_tower_votes: node_faults.has(&Fault::Withhold { what: Withheld::Votes }),
+            omits_block_ids: node_faults.has(&Fault::Downgrade),
+            is_overloaded: node_faults.cpu_factor().is_some(),
+        };
+        notify(node, Notice::Restrictions(restrictions));
+        self.set_faults(node_faults, node.now, node.clock.slot_time());
     }
 
     /// Drops or delays one transaction. If `diversion` releases one, the next [`Self::handle_timeout`] sends it.
     pub fn divert(&mut self, node: &mut Node, diversion: Diversion) {
-        self.diversions.obey(diversion, &mut node.gulfstream);
+        self.diversions.obey(diversion);
+        self.send_notices(node);
     }
 
     /// Gives the node an input, unless a fault drops or delays it.
@@ -27,9 +34,9 @@ impl Saboteur {
         let Some(input) = self.tamper_with_input(&view(node), input, out) else {
             return;
         };
-        let Some(input) = self.admit(now, input, &mut node.gulfstream) else {
-            return;
-        };
+        let admitted = self.admit(now, input);
+        self.send_notices(node);
+        let Some(input) = admitted else { return };
 
         let first_new = out.len();
         node.handle(now, input, out);
@@ -65,12 +72,21 @@ impl Saboteur {
         earliest(node.poll_timeout(), self.due())
     }
 
-    /// Like [`Self::poll_timeout`], but without the repair ticks that would do nothing. This saves a thread wake-ups.
+    /// Like [`Self::poll_timeout`], for [`Node::poll_wakeup`].
     #[must_use]
     pub fn poll_wakeup(&self, node: &Node) -> Option<Now> {
-        let node_wakeup = earliest(node.turbine.poll_wakeup(), node.poll_other_timeouts());
-        earliest(node_wakeup, self.due())
+        earliest(node.poll_wakeup(), self.due())
     }
+
+    fn send_notices(&mut self, node: &mut Node) {
+        for notice in self.diversions.notices.drain(..) {
+            notify(node, notice);
+        }
+    }
+}
+
+fn notify(node: &mut Node, notice: Notice) {
+    node.handle(node.now, Input::Notice(notice), &mut Vec::new());
 }
 
 fn view(node: &Node) -> NodeView<'_> {

@@ -11,8 +11,8 @@ const USUAL_SPEEDUP: u32 = 20;
 /// An earlier start covers at most this many missing slots.
 const MISSING_SLOTS_MAX: u32 = 1_000;
 
-#[derive(Clone, Copy, Default)]
-pub(super) struct Pace {
+#[derive(Clone, Copy)]
+pub(crate) struct Pace {
     /// The length of a slot by the chain's rules.
     nominal: Duration,
     /// How long this machine takes for a slot's hashes.
@@ -20,7 +20,7 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    pub(super) fn of(slot: Slot, bank: &Bank, config: &Config) -> Self {
+    pub(crate) fn of(slot: Slot, bank: &Bank, config: &Config) -> Self {
         let time = bank.slot_time(slot);
         Self {
             nominal: time.duration,
@@ -28,22 +28,24 @@ impl Pace {
         }
     }
 
-    /// The pace of the slot after a block.
-    pub(super) fn after(parent: &Bank, config: &Config) -> Self {
-        Self::of(parent.slot().next(), parent, config)
+    pub(super) const fn without_hashing(nominal: Duration) -> Self {
+        Self {
+            nominal,
+            hashing: Duration::ZERO,
+        }
     }
 
-    pub(super) fn slot_time(self) -> Duration {
+    pub(crate) fn slot_time(self) -> Duration {
         self.nominal.max(self.hashing)
     }
 
     /// Whether the hashes of missing slots take long enough to plan for.
-    pub(super) fn is_slow(self) -> bool {
+    pub(crate) fn is_slow(self) -> bool {
         self.hashing * USUAL_SPEEDUP > self.nominal
     }
 
     /// How long before our slot the recorder starts, if the `missing` slots before it have no block.
-    pub(super) fn head_start(self, missing: u32) -> Duration {
+    pub(crate) fn head_start(self, missing: u32) -> Duration {
         let per_missing_slot = (self.nominal / (USUAL_SPEEDUP / 2)).max(2 * self.hashing);
         self.slot_time() + per_missing_slot * missing.min(MISSING_SLOTS_MAX)
     }

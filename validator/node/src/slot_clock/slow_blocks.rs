@@ -1,4 +1,4 @@
-//! Stops the slot clock for a block that is slow rather than missing (protocol/poh.md#slow-blocks).
+//! Decides how long the slot clock waits for a block that is slow rather than missing (protocol/poh.md#slow-blocks).
 //!
 //! Both protocols skip a leader whose block is not replayed in time. Safety rests on no timeout, so a node is free to wait
 //! longer. There are two rules:
@@ -12,11 +12,11 @@
 //! than a crash of this node.
 
 use super::{
-    chain_view::ChainView,
     late_leaders::{LateLeaders, TimedBlock},
-    slow_slots::{Reason, SlowSlots},
+    view::ClockView,
+    waits::{Reason, Wait},
 };
-use crate::{replay::slots::Block, stalls::Passed};
+use crate::replay::slots::Block;
 use std::time::Duration;
 use sundog_types::{
     Now, Slot,
@@ -38,10 +38,8 @@ const BLOCKS_SEARCHED: usize = 64;
 /// The most slots above the root whose waits are kept. Beyond them, no leader is waited for until the root has moved.
 const SPENT_SLOTS_MAX: usize = 8_192;
 
-/// What a protocol's clock says after some time has passed.
-pub(super) struct ClockReading<'a> {
-    /// The time since the last reading.
-    pub(super) passed: Passed,
+/// When the next blocks are due.
+pub(super) struct Deadlines<'a> {
     /// The block that the next one should build on.
     pub(super) tip: Slot,
     /// The first slot after it that can still get a block.
@@ -74,7 +72,7 @@ struct TimedBatch {
     finished: Now,
 }
 
-pub(super) struct SlowBlockWait {
+pub(super) struct SlowBlocks {
     /// The longest recent batch.
     slowest: TimedBatch,
     /// Until when a slower node may still be replaying the batches that we have finished, or be stalled as we were.
@@ -85,10 +83,9 @@ pub(super) struct SlowBlockWait {
     last_awaited: Slot,
     /// The part of the wait for `last_awaited` that has not been applied to the clock yet.
     unapplied: Duration,
-    pub(super) slow_slots: SlowSlots,
 }
 
-impl Default for SlowBlockWait {
+impl Default for SlowBlocks {
     fn default() -> Self {
         Self {
             slowest: TimedBatch::default(),
@@ -97,12 +94,11 @@ impl Default for SlowBlockWait {
             spent: BoundedMap::new(SPENT_SLOTS_MAX, Evict::Highest),
             last_awaited: Slot::ZERO,
             unapplied: Duration::ZERO,
-            slow_slots: SlowSlots::default(),
         }
     }
 }
 
-impl SlowBlockWait {
+impl SlowBlocks {
     pub(super) fn note_batch(&mut self, now: Now, took: Duration) {
         if took >= self.slowest_batch(now) {
             self.slowest = TimedBatch { took, finished: now };
@@ -110,70 +106,71 @@ impl SlowBlockWait {
         self.others_busy_until = self.others_busy_until.max(now.after(2 * took));
     }
 
-    pub(super) fn note_block(&mut self, block: &TimedBlock<'_>, slot_time: Duration, chain: &ChainView<'_>) {
-        self.spent.keep_from(&window_start(chain.root));
-        if !chain.config.timing.shares_machine {
-            self.late_leaders.note_block(chain.now, block, slot_time);
+    pub(super) fn note_block(&mut self, block: &TimedBlock<'_>, slot_time: Duration, view: &ClockView<'_>) {
+        self.spent.keep_from(&window_start(view.root));
+        if !view.config.timing.shares_machine {
+            self.late_leaders.note_block(view.now, block, slot_time);
         }
     }
 
-    /// How far to set the clock back, so that it stands still while a slow block is overdue.
-    pub(super) fn hold(&mut self, clock: &ClockReading<'_>, chain: &ChainView<'_>) -> Option<Duration> {
-        self.others_busy_until = self.others_busy_until.max(chain.now.after(2 * clock.passed.stalled));
-        self.slow_slots.add(chain.now, Reason::Stall, clock.passed.stalled);
+    pub(super) fn note_stall(&mut self, now: Now, stalled: Duration) {
+        self.others_busy_until = self.others_busy_until.max(now.after(2 * stalled));
+    }
 
-        let awaited = self.awaited(clock, chain)?;
+    /// How much of the time that the node has been `running` went by while a slow block was overdue.
+    pub(super) fn wait(&mut self, running: Duration, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<Wait> {
+        let awaited = self.awaited(deadlines, view)?;
         if self.last_awaited != awaited.slot() {
             self.last_awaited = awaited.slot();
             self.unapplied = Duration::ZERO;
         }
 
-        let due = (clock.slot_end)(awaited.slot())?;
-        let overdue = chain.now.since(due);
-        let mut waited = clock.passed.running.min(overdue);
+        let due = (deadlines.slot_end)(awaited.slot())?;
+        let overdue = view.now.since(due);
+        let mut waited = running.min(overdue);
         if let Awaited::Leader(slot) = awaited
             && !waited.is_zero()
         {
-            let budget = self.budget(slot, clock.slot_time, chain);
+            let budget = self.budget(slot, deadlines.slot_time, view);
             waited = self.spend(slot, waited.min(budget));
         }
 
         // Every block is frozen a little after its slot, and that must not slow the chain.
         self.unapplied += waited;
-        if self.unapplied <= clock.slot_time / 4 {
+        if self.unapplied <= deadlines.slot_time / 4 {
             return None;
         }
 
         let reason = match awaited {
             Awaited::OwnWork(slot) => Reason::OwnWork(slot),
-            Awaited::Leader(slot) if chain.config.timing.shares_machine => Reason::Leader(slot),
+            Awaited::Leader(slot) if view.config.timing.shares_machine => Reason::Leader(slot),
             Awaited::Leader(_) => Reason::LateStake,
         };
-        self.slow_slots.add(chain.now, reason, self.unapplied);
-        Some(std::mem::take(&mut self.unapplied))
+        let time = std::mem::take(&mut self.unapplied);
+        Some(Wait { reason, time })
     }
 
     /// How much longer the leader of a slot may be waited for.
-    fn budget(&self, slot: Slot, slot_time: Duration, chain: &ChainView<'_>) -> Duration {
+    fn budget(&self, slot: Slot, slot_time: Duration, view: &ClockView<'_>) -> Duration {
         let first = window_start(slot);
         let window = self.spent.range(first..first.saturating_add(LEADER_WINDOW_SLOTS));
         let spent_on_window: Duration = window.map(|(_, spent)| *spent).sum();
-        if !chain.config.timing.shares_machine {
+        if !view.config.timing.shares_machine {
             return self.late_leaders.allowance().saturating_sub(spent_on_window);
         }
 
         let left = WINDOW_WAIT_MAX.saturating_sub(spent_on_window);
-        if has_recent_heartbeat(slot, chain) {
+        if has_recent_heartbeat(slot, view) {
             return left;
         }
 
         // A leader that was slow to replay its parent begins late. Its first shred ends the silence, and its first
         // heartbeat is still to come.
         let mut silent_for = self.spent.get(&slot).copied().unwrap_or_default();
-        if let Some(Block::Replaying(block)) = chain.forks.block(slot) {
-            silent_for = silent_for.min(chain.now.since(block.first_seen));
+        if let Some(Block::Replaying(block)) = view.forks.block(slot) {
+            silent_for = silent_for.min(view.now.since(block.first_seen));
         }
-        left.min(self.silence_max(chain.now, slot_time).saturating_sub(silent_for))
+        left.min(self.silence_max(view.now, slot_time).saturating_sub(silent_for))
     }
 
     /// Charges a wait to a slot, and returns how much of it is granted.
@@ -188,17 +185,17 @@ impl SlowBlockWait {
         wait
     }
 
-    fn awaited(&self, clock: &ClockReading<'_>, chain: &ChainView<'_>) -> Option<Awaited> {
-        if chain.is_producing() {
-            return Some(Awaited::OwnWork(chain.producer.last_begun()?));
+    fn awaited(&self, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<Awaited> {
+        if let Some(slot) = view.producing {
+            return Some(Awaited::OwnWork(slot));
         }
-        if chain.config.timing.shares_machine {
-            return self.block_in_progress(clock, chain);
+        if view.config.timing.shares_machine {
+            return self.block_in_progress(deadlines, view);
         }
 
         // What has arrived plays no part here, so a leader cannot extend the wait by sending shreds.
-        let slot = clock.open.max(window_start(clock.last_due));
-        if chain.is_leader(slot) {
+        let slot = deadlines.open.max(window_start(deadlines.last_due));
+        if view.leaders.leader(slot) == Some(view.config.identity) {
             None
         } else {
             Some(Awaited::Leader(slot))
@@ -206,21 +203,21 @@ impl SlowBlockWait {
     }
 
     /// The block on the tip that somebody on this machine is working on.
-    fn block_in_progress(&self, clock: &ClockReading<'_>, chain: &ChainView<'_>) -> Option<Awaited> {
+    fn block_in_progress(&self, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<Awaited> {
         // The next leader cannot begin before it has replayed the tip.
         let mut awaited = None;
-        if !chain.now.reached(self.others_busy_until) {
-            awaited = Some(Awaited::Leader(clock.open));
+        if !view.now.reached(self.others_busy_until) {
+            awaited = Some(Awaited::Leader(deadlines.open));
         }
 
-        for (slot, block) in chain.forks.above(clock.tip).take(BLOCKS_SEARCHED) {
+        for (slot, block) in view.forks.above(deadlines.tip).take(BLOCKS_SEARCHED) {
             match block {
-                Block::Replaying(block) if block.parent != clock.tip => {}
+                Block::Replaying(block) if block.parent != deadlines.tip => {}
                 // The block was skipped, and the next leader is probably running the same work.
-                Block::Replaying(block) if block.is_running() && slot < clock.open => {
-                    return Some(Awaited::OwnWork(clock.open));
+                Block::Replaying(block) if block.is_running() && slot < deadlines.open => {
+                    return Some(Awaited::OwnWork(deadlines.open));
                 }
-                Block::Replaying(_) if (clock.slot_end)(slot).is_none() => {}
+                Block::Replaying(_) if (deadlines.slot_end)(slot).is_none() => {}
                 Block::Replaying(block) if block.is_running() => return Some(Awaited::OwnWork(slot)),
                 Block::Replaying(_) => awaited = Some(Awaited::Leader(slot)),
                 Block::Frozen(_) | Block::Deferred(_) | Block::Dead => {}
@@ -253,12 +250,12 @@ const fn window_start(slot: Slot) -> Slot {
 }
 
 /// Whether the leader of a slot has just published its contact info, as it keeps doing during a long batch.
-fn has_recent_heartbeat(slot: Slot, chain: &ChainView<'_>) -> bool {
-    let received = chain
+fn has_recent_heartbeat(slot: Slot, view: &ClockView<'_>) -> bool {
+    let received = view
         .leaders
         .leader(slot)
-        .and_then(|leader| chain.gossip.contact_received(&leader));
-    received.is_some_and(|at| chain.now.since(at) < GRACE)
+        .and_then(|leader| view.gossip.contact_received(&leader));
+    received.is_some_and(|at| view.now.since(at) < GRACE)
 }
 
 #[cfg(test)]
@@ -271,10 +268,10 @@ mod tests {
     #[test]
     fn a_window_shares_one_wait_budget_and_each_slot_gets_its_grace_once() {
         let fixture = Fixture::new(&[1_000, 1_000]);
-        let mut waits = SlowBlockWait::default();
+        let mut waits = SlowBlocks::default();
         let mut wait = |slot, seconds| {
             waits.spend(Slot::new(slot), Duration::from_secs(seconds));
-            [8, 9, 10, 12].map(|slot| waits.budget(Slot::new(slot), SLOT, &fixture.chain()).as_millis())
+            [8, 9, 10, 12].map(|slot| waits.budget(Slot::new(slot), SLOT, &fixture.clock_view()).as_millis())
         };
         assert_eq!(wait(8, 10), [0, 700, 700, 700]);
         assert_eq!(wait(9, 10), [0, 0, 700, 700]);
@@ -283,7 +280,7 @@ mod tests {
 
     #[test]
     fn a_full_table_grants_no_wait_for_a_later_slot() {
-        let mut waits = SlowBlockWait::default();
+        let mut waits = SlowBlocks::default();
         for slot in 0..SPENT_SLOTS_MAX as u64 {
             assert_eq!(waits.spend(Slot::new(slot), SLOT), SLOT);
         }

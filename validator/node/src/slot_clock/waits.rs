@@ -1,4 +1,4 @@
-//! Sums up why the slot clock has recently stood still, for the cluster's diagnosis.
+//! The reasons for which the slot clock waits, and a summary of its recent waits for the cluster's diagnosis.
 
 use std::{collections::VecDeque, time::Duration};
 use sundog_cheats::Timeline;
@@ -11,12 +11,17 @@ const WINDOW_SECONDS: u64 = 10;
 /// What the clock waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
+    /// The node's process did not run.
     Stall,
+    /// The leader schedule is nearly used up, and too little stake has the last blocks (protocol/epochs.md#the-reserve).
+    Reserve,
+    /// Our slot is due, but the PoH recorder has not made the ticks before it (protocol/poh.md#slow-hashing).
     Hashing,
-    /// This node is producing or replaying the block.
+    /// This node is producing or replaying the block of this slot.
     OwnWork(Slot),
+    /// The leader of this slot shares our machine, and is working on its block.
     Leader(Slot),
-    /// The allowance of separate hosts.
+    /// Over a third of the stake has been late, so every window gets extra time.
     LateStake,
 }
 
@@ -26,21 +31,29 @@ impl Reason {
     }
 }
 
-struct Wait {
+#[derive(Clone, Copy)]
+pub(super) struct Wait {
+    pub(super) reason: Reason,
+    pub(super) time: Duration,
+}
+
+/// The waits of one kind within a second.
+struct Sum {
     second: u64,
     reason: Reason,
     time: Duration,
 }
 
 #[derive(Default)]
-pub(super) struct SlowSlots {
+pub(super) struct RecentWaits {
     /// Oldest first. There is at most one for each kind of reason and each second of the window.
-    waits: VecDeque<Wait>,
+    waits: VecDeque<Sum>,
 }
 
-impl SlowSlots {
-    pub(super) fn add(&mut self, now: Now, reason: Reason, time: Duration) {
-        if time.is_zero() {
+impl RecentWaits {
+    pub(super) fn add(&mut self, now: Now, Wait { reason, time }: Wait) {
+        // The reserve makes no slot slow: it halts the chain, and consensus reports that.
+        if time.is_zero() || reason == Reason::Reserve {
             return;
         }
         let second = second_of(now);
@@ -52,13 +65,13 @@ impl SlowSlots {
             self.waits.pop_front();
         }
 
-        let is_mergeable = |wait: &Wait| wait.second == second && wait.reason.is_same_kind(reason);
+        let is_mergeable = |wait: &Sum| wait.second == second && wait.reason.is_same_kind(reason);
         if let Some(wait) = self.waits.iter_mut().rfind(|wait| is_mergeable(wait)) {
             // The report names the slot of the latest wait.
             wait.reason = reason;
             wait.time += time;
         } else {
-            self.waits.push_back(Wait { second, reason, time });
+            self.waits.push_back(Sum { second, reason, time });
         }
     }
 
@@ -82,6 +95,7 @@ impl SlowSlots {
         };
         let why = match recent().map(|wait| wait.reason).max_by_key(cost)? {
             Reason::Stall => "because its process got no CPU time".to_owned(),
+            Reason::Reserve => return None,
             Reason::Hashing => "for its Proof of History to catch up".to_owned(),
             Reason::OwnWork(slot) => format!("for its own work on blocks, last on slot {}", timeline.rpc_slot(slot)),
             Reason::Leader(slot) => format!("for slow leaders, last for that of slot {}", timeline.rpc_slot(slot)),
@@ -104,19 +118,19 @@ mod tests {
     #[test]
     fn waits_for_half_of_the_window_are_reported_with_their_main_reason() {
         let at = |ms| Now::default().after(Duration::from_millis(ms));
-        let text = |slow: &SlowSlots, ms| slow.diagnosis(at(ms), &Timeline::default()).map(|hold| hold.text);
-        let mut slow = SlowSlots::default();
+        let text = |slow: &RecentWaits, ms| slow.diagnosis(at(ms), &Timeline::default()).map(|hold| hold.text);
+        let wait = |reason, ms| Wait {
+            reason,
+            time: Duration::from_millis(ms),
+        };
+        let mut slow = RecentWaits::default();
         for tenth in 1..=600 {
-            slow.add(at(tenth * 100), Reason::Stall, Duration::from_millis(20));
+            slow.add(at(tenth * 100), wait(Reason::Stall, 20));
             assert_eq!(text(&slow, tenth * 100), None);
         }
         for tenth in 601..=1_200 {
-            slow.add(
-                at(tenth * 100),
-                Reason::Leader(Slot::new(tenth)),
-                Duration::from_millis(60),
-            );
-            slow.add(at(tenth * 100), Reason::Stall, Duration::from_millis(20));
+            slow.add(at(tenth * 100), wait(Reason::Leader(Slot::new(tenth)), 60));
+            slow.add(at(tenth * 100), wait(Reason::Stall, 20));
             assert!(slow.waits.len() as u64 <= 2 * WINDOW_SECONDS);
         }
 

@@ -1,0 +1,281 @@
+//! The slot clock: which slot it is, and when each later slot begins (protocol/poh.md#slow-blocks).
+//!
+//! The clock counts slots from an [`Origin`]. Consensus chooses that origin: Tower BFT by building on a block, and
+//! Alpenglow by entering a slot. From there the clock runs in real time, except while it has a [`Reason`] to wait. Waiting
+//! moves the origin, and with it every later slot, so a slow machine skips no slots.
+
+pub(crate) mod lap;
+pub(crate) mod late_leaders;
+mod overload;
+pub(crate) mod pace;
+mod slow_blocks;
+pub(crate) mod stalls;
+pub(crate) mod view;
+mod waits;
+
+use lap::Origin;
+use late_leaders::TimedBlock;
+use overload::Overload;
+use pace::Pace;
+use slow_blocks::{Deadlines, SlowBlocks};
+use stalls::Passed;
+use std::time::Duration;
+use sundog_cheats::Timeline;
+use sundog_runtime::Bank;
+use sundog_telemetry::Hold;
+use sundog_types::{Now, Slot, bounded::before, schedule::Leaders};
+use view::{ClockView, Expected};
+use waits::{Reason, RecentWaits, Wait};
+
+/// How the PoH recorder's hash chain relates to a new parent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Continuity {
+    /// The parent is not the block that the recorder has just produced.
+    Broken,
+    /// It is that block, but the ticks that the recorder has made since are of no use.
+    OutOfStep,
+    /// It is that block, and the next one can use the recorder's ticks.
+    InStep,
+}
+
+pub(crate) struct SlotClock {
+    origin: Origin,
+    /// The slot at which the clock stays until consensus moves it. Without one, the clock runs in [laps](lap).
+    limit: Option<Slot>,
+    pace: Pace,
+    /// All waiting since the last block of another leader.
+    waited: Duration,
+    /// The waiting for [`Reason::Reserve`] since the last block.
+    waited_for_reserve: Duration,
+    slow_blocks: SlowBlocks,
+    overload: Overload,
+    recent_waits: RecentWaits,
+}
+
+impl SlotClock {
+    pub(crate) fn new(origin: Origin, limit: Option<Slot>, slot_time: Duration) -> Self {
+        Self {
+            origin,
+            limit,
+            pace: Pace::without_hashing(slot_time),
+            waited: Duration::ZERO,
+            waited_for_reserve: Duration::ZERO,
+            slow_blocks: SlowBlocks::default(),
+            overload: Overload::default(),
+            recent_waits: RecentWaits::default(),
+        }
+    }
+
+    pub(crate) const fn origin(&self) -> Origin {
+        self.origin
+    }
+
+    pub(crate) const fn pace(&self) -> Pace {
+        self.pace
+    }
+
+    /// The current length of a slot, which feature gates and slow hashing can change.
+    pub(crate) fn slot_time(&self) -> Duration {
+        self.pace.slot_time()
+    }
+
+    /// The slot whose leader should be producing.
+    pub(crate) fn slot_at(&self, now: Now, leaders: &Leaders) -> Slot {
+        match self.limit {
+            Some(limit) => self.origin.slot_at(now, self.slot_time()).min(limit),
+            None => self.current_lap(now, leaders).slot_at(now, self.slot_time()),
+        }
+    }
+
+    /// The slot that the clock would be in without its limit and the reserve. RPC clients measure a halt against it.
+    pub(crate) fn elapsed_slot(&self, now: Now, leaders: &Leaders) -> Slot {
+        if self.limit.is_some() {
+            return self.origin.slot_at(now, self.slot_time());
+        }
+        self.slot_at(now, leaders)
+            .saturating_add(self.slots_waited_for_reserve())
+    }
+
+    pub(crate) fn slots_waited_for_reserve(&self) -> u64 {
+        self.waited_for_reserve.div_duration_f64(self.slot_time()) as u64
+    }
+
+    /// When the block of a slot is due. `None` for a slot before the origin.
+    pub(crate) fn slot_end(&self, slot: Slot) -> Option<Now> {
+        self.origin.slot_end(slot, self.slot_time())
+    }
+
+    pub(crate) fn current_lap(&self, now: Now, leaders: &Leaders) -> Origin {
+        self.origin.lap_at(now, self.slot_time(), leaders)
+    }
+
+    /// Whether the clock has waited long enough to be a slot behind the other validators, and could make that up. A
+    /// machine that hashes slowly cannot: by the time it had hashed up to a later slot, that slot would have passed too.
+    pub(crate) fn can_catch_up(&self) -> bool {
+        !self.pace.is_slow() && self.waited >= self.slot_time()
+    }
+
+    /// Why slots take much longer than they should, if they do.
+    pub(crate) fn diagnosis(&self, now: Now, timeline: &Timeline) -> Option<Hold> {
+        self.pace
+            .diagnosis()
+            .or_else(|| self.recent_waits.diagnosis(now, timeline))
+    }
+
+    /// Whether the node may ask the others to wait for its slow block.
+    pub(crate) const fn sends_heartbeats(&self) -> bool {
+        !self.overload.is_on()
+    }
+
+    /// Starts at the slot after `parent`. That slot begins now, unless it follows our own block, which keeps the rhythm.
+    pub(crate) fn start_after(&mut self, parent: &Bank, is_ours: bool, continuity: Continuity, view: &ClockView<'_>) {
+        let scheduled = self.slot_end(parent.slot()).unwrap_or(view.now);
+        let at = match continuity {
+            Continuity::Broken => view.now,
+            Continuity::InStep if !view.config.policies.production.discards_saved_time => scheduled,
+            Continuity::InStep | Continuity::OutOfStep => scheduled.min(view.now),
+        };
+
+        self.origin = Origin {
+            slot: parent.slot().next(),
+            at,
+        };
+        self.pace = Pace::of(self.origin.slot, parent, view.config);
+        self.waited_for_reserve = Duration::ZERO;
+        if !is_ours {
+            self.waited = Duration::ZERO;
+        }
+    }
+
+    /// Starts at `origin`, and runs no further than `limit`.
+    pub(crate) const fn start_at(&mut self, origin: Origin, limit: Slot, slot_time: Duration) {
+        self.origin = origin;
+        self.limit = Some(limit);
+        self.pace = Pace::without_hashing(slot_time);
+    }
+
+    /// Lets the origin's slot begin again at another time.
+    pub(crate) const fn restart(&mut self, at: Now) {
+        self.origin.at = at;
+    }
+
+    /// Takes back up to this many slots of waiting, because the other validators have not waited.
+    pub(crate) fn catch_up(&mut self, slots_behind: u64) {
+        let time_behind = self.slot_time() * u32::try_from(slots_behind).unwrap_or(u32::MAX);
+        let undone = self.waited.min(time_behind);
+        self.origin.at = before(self.origin.at, undone);
+        self.waited -= undone;
+    }
+
+    /// Notes how long a batch of transactions took to execute or replay.
+    pub(crate) fn note_batch(&mut self, now: Now, took: Duration, running_time: Duration) {
+        if !self.overload.has_slowed(took, running_time) {
+            self.slow_blocks.note_batch(now, took);
+        }
+    }
+
+    pub(crate) fn note_block(&mut self, block: &TimedBlock<'_>, view: &ClockView<'_>) {
+        self.slow_blocks.note_block(block, self.pace.slot_time(), view);
+    }
+
+    pub(crate) const fn set_overloaded(&mut self, is_overloaded: bool, running_time: Duration) {
+        self.overload.set(is_overloaded, running_time);
+    }
+
+    /// Accounts for the time since the last input. Returns how much of it the clock has waited, which counts against no
+    /// leader.
+    pub(crate) fn advance(&mut self, passed: Passed, expected: &Expected<'_>, view: &ClockView<'_>) -> Duration {
+        let passed = self.overload.filter(passed);
+
+        // A PoH leader's block can absorb a short stall. The leaders of a large localnet have several in every window.
+        let is_absorbed =
+            expected.timeouts.is_none() && view.producing.is_some() && passed.stalled <= self.slot_time() / 4;
+        let stalled = if is_absorbed { Duration::ZERO } else { passed.stalled };
+
+        // The first reason that applies is the only one, because they all cover the same time.
+        let wait = self
+            .wait_for_reserve(stalled, expected, view.now)
+            .or_else(|| wait_for_hashes(expected, view.now))
+            .or_else(|| self.wait_for_slow_block(passed, stalled, expected, view));
+
+        let mut delay = stalled;
+        if let Some(wait) = wait {
+            self.recent_waits.add(view.now, wait);
+            delay = match wait.reason {
+                // It lasts up to now, so it includes any stall.
+                Reason::Hashing => wait.time,
+                _ => stalled + wait.time,
+            };
+        }
+
+        self.origin.at = self.origin.at.after(delay);
+        self.waited += delay;
+        // A slot that certificates have opened has begun, however long the node has waited.
+        if self.limit.is_some() {
+            self.origin.at = self.origin.at.min(view.now);
+        }
+        delay
+    }
+
+    /// Sets the clock back to the end of the open slot, once it is a whole slot past that.
+    fn wait_for_reserve(&mut self, stalled: Duration, expected: &Expected<'_>, now: Now) -> Option<Wait> {
+        if !expected.is_saving_slots {
+            return None;
+        }
+        let overdue = now.since(self.slot_end(expected.open)?.after(stalled));
+        if overdue <= self.slot_time() {
+            return None;
+        }
+
+        self.waited_for_reserve += overdue;
+        Some(Wait {
+            reason: Reason::Reserve,
+            time: overdue,
+        })
+    }
+
+    fn wait_for_slow_block(
+        &mut self,
+        passed: Passed,
+        stalled: Duration,
+        expected: &Expected<'_>,
+        view: &ClockView<'_>,
+    ) -> Option<Wait> {
+        let stall = Wait {
+            reason: Reason::Stall,
+            time: passed.stalled,
+        };
+        self.recent_waits.add(view.now, stall);
+        self.slow_blocks.note_stall(view.now, passed.stalled);
+
+        let mut last_due = expected.open;
+        if expected.timeouts.is_none() {
+            last_due = self.slot_at(before(view.now, stalled), view.leaders).saturating_sub(1);
+        }
+
+        let origin = self.origin;
+        let slot_time = self.slot_time();
+        let slot_end = |slot: Slot| {
+            let end = match expected.timeouts {
+                Some(timeouts) => timeouts.slot_end(slot)?,
+                None => origin.slot_end(slot, slot_time)?,
+            };
+            Some(end.after(stalled))
+        };
+        let deadlines = Deadlines {
+            tip: expected.tip,
+            open: expected.open,
+            last_due,
+            slot_time,
+            slot_end: &slot_end,
+        };
+        self.slow_blocks.wait(passed.running, &deadlines, view)
+    }
+}
+
+fn wait_for_hashes(expected: &Expected<'_>, now: Now) -> Option<Wait> {
+    Some(Wait {
+        reason: Reason::Hashing,
+        time: now.since(expected.awaits_hashes_since?),
+    })
+}

@@ -1,0 +1,36 @@
+//! What the slot clock reads of the node.
+
+use crate::{config::Config, replay::slots::Slots};
+use sundog_gossip::table::Table;
+use sundog_types::{Now, Slot, schedule::Leaders};
+
+pub(crate) struct ClockView<'a> {
+    pub(crate) now: Now,
+    pub(crate) config: &'a Config,
+    pub(crate) forks: &'a Slots,
+    /// The last slot that consensus has rooted.
+    pub(crate) root: Slot,
+    pub(crate) leaders: &'a Leaders,
+    pub(crate) gossip: &'a Table,
+    /// The slot of our last block, while it is in production or holds up the next one.
+    pub(crate) producing: Option<Slot>,
+}
+
+/// The block that consensus expects next.
+pub(crate) struct Expected<'a> {
+    /// The block that it should build on.
+    pub(crate) tip: Slot,
+    /// The first slot after the tip that can still get a block.
+    pub(crate) open: Slot,
+    /// The protocol's own timeouts. Without them, a block is due when its slot ends.
+    pub(crate) timeouts: Option<&'a dyn Timeouts>,
+    /// Whether the block is overdue, and no leader builds it so that the leader schedule lasts.
+    pub(crate) is_saving_slots: bool,
+    /// When our slot was due, if it waits only for the PoH recorder.
+    pub(crate) awaits_hashes_since: Option<Now>,
+}
+
+pub(crate) trait Timeouts {
+    /// When a slot's block is due, unless that no longer matters.
+    fn slot_end(&self, slot: Slot) -> Option<Now>;
+}

@@ -84,6 +84,13 @@ impl ChainView<'_> {
         RESERVE_SLOTS.checked_sub(left)
     }
 
+    /// Whether a job is replaying a block that builds on `parent`, and skips `slot`.
+    pub(super) fn is_replaying_child_after(&self, parent: Slot, slot: Slot) -> bool {
+        let is_running_child =
+            |block: &Block| matches!(block, Block::Replaying(block) if block.parent == parent && block.is_running());
+        self.forks.above(slot).any(|(_, block)| is_running_child(block))
+    }
+
     pub(super) fn is_leader(&self, slot: Slot) -> bool {
         self.leaders.leader(slot) == Some(self.config.identity)
     }

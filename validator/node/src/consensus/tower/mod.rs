@@ -367,6 +367,12 @@ impl TowerBft {
         if let Some(why) = chain.producer.obstacle(slot, chain.config, chain.turbine) {
             return Some(why.to_owned());
         }
+
+        // Our block would fork off from a chain that we are about to join, and our vote for it could split the stake.
+        if chain.is_replaying_child_after(self.tip(chain), slot) && reached_by_others(self.votes(), chain) > slot {
+            return Some("is still replaying a later block, and the cluster has moved on".to_owned());
+        }
+
         let obstacle = self.leader_obstacle(slot, chain, &Timeline::default())?;
         Some(obstacle.hold().to_string())
     }

@@ -4,5 +4,5 @@ import globals from 'globals';
 export default [
     js.configs.recommended,
     { languageOptions: { globals: globals.node } },
-    { files: ['validator/views/watch/page/**'], languageOptions: { globals: globals.browser } },
+    { files: ['api/server/page/**'], languageOptions: { globals: globals.browser } },
 ];

@@ -3,7 +3,7 @@
 use super::{PerByte, survives};
 use serde_json::{Value, json};
 use std::hint::black_box;
-use sundog_idl::Idl;
+use sundog_rpc::idl::Idl;
 use sundog_types::lock;
 
 const IDL: &str = include_str!("../clients/cheatcodes/idl.json");

@@ -13,4 +13,7 @@ mod tools;
 mod transactions;
 mod turbine;
 
-use sundog_alloc as _;
+use sundog_os::kernel::memory::Allocator;
+
+#[global_allocator]
+static ALLOCATOR: Allocator = Allocator;

@@ -12,10 +12,8 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_net::{
-    bound::Bound,
-    client::{Client, RequestError},
-};
+use sundog_client::{Client, RequestError};
+use sundog_net::bound::Bound;
 use sundog_rpc::error::METHOD_NOT_FOUND;
 use sundog_storage::files::write_keypair;
 
@@ -83,7 +81,7 @@ pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
 
 /// Flags that let the system choose all ports of a validator.
 pub fn any_ports() -> Vec<String> {
-    let defaults = sundog_config::documented_defaults();
+    let defaults = sundog_startup::config::documented_defaults();
     let keys = defaults
         .lines()
         .filter_map(|line| line.split_once(" = "))

@@ -1,6 +1,6 @@
 //! What the RPC needs from the node: a few facts, three banks, a history, and two actions.
 
-use crate::{commitment::Commitment, peers::PeerList};
+use crate::commitment::Commitment;
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_message::{
     VersionedMessage,
@@ -9,9 +9,14 @@ use solana_message::{
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::{AddressLoaderError, TransactionError};
 use std::sync::Arc;
-use sundog_types::consensus_report::{ForksFacts, TowerFacts};
 use sundog_types::{
-    Epoch, Hash, Pubkey, Signature, Slot, executed::StatusMeta, peer::Peer, schedule::Leaders, stakes::EpochStakes,
+    Epoch, Hash, Pubkey, Signature, Slot,
+    consensus_report::{ForksFacts, TowerFacts},
+    executed::StatusMeta,
+    peer::Peer,
+    peer_list::PeerList,
+    schedule::Leaders,
+    stakes::EpochStakes,
 };
 
 pub use crate::history::{AddressWindow, History};

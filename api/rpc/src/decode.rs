@@ -5,7 +5,7 @@
 use crate::{
     BankView,
     encoding::{accounts::encode_account, instructions::revise},
-    idls::Versions,
+    idl::{Idl, registry::Versions},
 };
 use serde_json::{Value, json};
 use solana_account::AccountSharedData;
@@ -14,7 +14,6 @@ use solana_message::{AccountKeys, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{compute_budget, sysvar};
 use solana_transaction_status::{UiInstruction, UiParsedInstruction, parse_ui_instruction};
 use std::sync::Arc;
-use sundog_idl::Idl;
 use sundog_types::Pubkey;
 
 /// The newest IDL that a cheatcode has registered for a program.

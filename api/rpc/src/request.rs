@@ -11,7 +11,7 @@ pub const CHEAT_BODY_BYTES_MAX: usize = 2 * sundog_cheats::ACCOUNT_BYTES_MAX + B
 /// Whether a body names `surfnet_registerIdl` and is no larger than such a call can be.
 pub(crate) fn may_hold_idl(body: &[u8]) -> bool {
     const METHOD: &[u8] = b"\"surfnet_registerIdl\"";
-    body.len() <= sundog_idl::IDL_BYTES_MAX + BODY_BYTES_MAX && body.windows(METHOD.len()).any(|bytes| bytes == METHOD)
+    body.len() <= crate::idl::IDL_BYTES_MAX + BODY_BYTES_MAX && body.windows(METHOD.len()).any(|bytes| bytes == METHOD)
 }
 
 /// What a body asks for.

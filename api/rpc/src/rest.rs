@@ -4,7 +4,6 @@ use crate::{
     chain::Chain,
     commitment::Commitment,
     methods::{circulating_supply, providers::jito::tips::tip_floor},
-    peers,
 };
 use serde_json::{Value, json};
 use sundog_types::{
@@ -15,6 +14,8 @@ use sundog_types::{
 
 /// Where a node says whether it follows its cluster.
 pub const READY_PATH: &str = "/ready";
+/// Where a node serves its [`PeerList`](sundog_types::peer_list::PeerList).
+pub const PEERS_PATH: &str = "/api/v1/node/peers";
 
 /// How the paths of the files that nodes fetch from each other begin.
 const FILE_PREFIXES: [&str; 4] = ["/genesis.tar.bz2", "/snapshot", "/incremental-snapshot", "/roots"];
@@ -58,7 +59,7 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
         READY_PATH => return Page::of_readiness(chain.readiness()),
         "/api/v1/openapi.json" => include_str!("openapi.json").to_owned(),
         "/api/v1/node/info" => node_info(chain).to_string(),
-        peers::PATH => json!(chain.peer_list()).to_string(),
+        PEERS_PATH => json!(chain.peer_list()).to_string(),
         "/api/v1/blocks/latest" => match latest_block(chain) {
             Some(block) => block.to_string(),
             None => return refusal(503, "this node has no confirmed block yet; try again in a moment"),

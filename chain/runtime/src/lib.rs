@@ -1,4 +1,4 @@
-//! Banks and transaction execution with the SVM, plus genesis and snapshot formats.
+//! Banks and transaction execution with the SVM, plus genesis, snapshots and state sync.
 //!
 //! # Design
 //!
@@ -43,6 +43,7 @@
 mod accounts;
 pub mod bank;
 pub mod blockhash_queue;
+pub mod chain;
 mod clock;
 pub mod genesis;
 mod inflation;
@@ -56,6 +57,7 @@ mod runs;
 mod shared_queue;
 mod slot_history;
 mod stakes;
+pub mod state_sync;
 mod status_cache;
 mod svm;
 mod transaction;

@@ -38,6 +38,7 @@ pub mod metrics;
 mod mutex;
 pub mod payments;
 pub mod peer;
+pub mod peer_list;
 pub mod ping;
 mod position;
 pub mod quote;
@@ -53,6 +54,7 @@ mod stake_threshold;
 pub mod stakes;
 pub mod store;
 pub mod transaction;
+pub mod usage;
 pub mod vote;
 
 pub use consensus_kind::ConsensusKind;

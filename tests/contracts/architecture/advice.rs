@@ -21,11 +21,15 @@ const PRINTED_BY: &[(&str, &str)] = &[
     ("tools/bench/", "bench"),
     ("tools/cli/src/query/", "tower"),
     ("tools/cli/src/commands/", ""),
-    ("validator/views/telemetry/", "localnet"),
+    ("validator/reports/src/telemetry/", "localnet"),
     ("validator/faults/", "localnet"),
-    ("validator/views/backend/", "localnet"),
     ("validator/", "validator"),
     ("api/export/", "export"),
+    ("api/client/", "validator"),
+    ("api/server/src/geyser/", "localnet"),
+    ("api/server/", "validator"),
+    ("api/backend/src/explorer/", "validator"),
+    ("api/backend/src/handles/", "validator"),
     ("api/", "localnet"),
 ];
 

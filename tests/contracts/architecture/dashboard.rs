@@ -5,14 +5,16 @@
 use super::{finds, holds, tree};
 use std::collections::{BTreeMap, BTreeSet};
 
-const PAGE: &str = "validator/views/watch/page";
+const PAGE: &str = "api/server/page";
 /// Where the structs are that reach the script.
-const SOURCES: [&str; 5] = [
-    "validator/views/queries/src/",
-    "validator/views/telemetry/src/",
+const SOURCES: [&str; 7] = [
+    "validator/reports/src/queries/",
+    "validator/reports/src/telemetry/",
     "tools/debug/src/report.rs",
     "tools/debug/src/symbols.rs",
+    "validator/faults/src/status.rs",
     "chain/types/src/consensus_report.rs",
+    "chain/types/src/usage.rs",
 ];
 
 /// Each interface, with its struct and those of the objects that it declares inline.

@@ -44,6 +44,37 @@ fn crates_depend_on_types_and_on_no_sibling() {
 }
 
 #[test]
+fn the_transport_reaches_no_rpc_runtime_server_or_report() {
+    let banned = ["api/", "chain/runtime", "validator/reports", "validator/node"];
+    holds(&rules::out_of_reach(&tree::manifests(), "validator/net", &banned));
+
+    let indirect = [
+        Manifest::new("validator/net", "[package]\n[dependencies]\nsundog-faults = '1'"),
+        Manifest::new("validator/faults", "[package]\n[dependencies]\nsundog-reports = '1'"),
+    ];
+    finds(
+        &rules::out_of_reach(&indirect, "validator/net", &banned),
+        &["validator/reports through validator/faults"],
+    );
+}
+
+#[test]
+fn servers_clients_and_the_tools_that_run_nodes_do_not_reach_the_node() {
+    let manifests = tree::manifests();
+    for folder in [
+        "validator/storage",
+        "api/client",
+        "api/server",
+        "tools/terminal",
+        "tools/gateway",
+        "tools/localnet",
+        "tools/runner",
+    ] {
+        holds(&rules::out_of_reach(&manifests, folder, &["validator/node"]));
+    }
+}
+
+#[test]
 fn the_rust_client_depends_on_no_solana_crate() {
     let manifest = Manifest::new("clients/rust", &tree::read("clients/rust/Cargo.toml"));
     assert_eq!(
@@ -260,10 +291,10 @@ fn a_forbidden_dependency_is_found() {
         &rules::arrows(&[Manifest::new("validator/node", node)]),
         &["sundog-rpc"],
     );
-    let old = "[package]\n[target.'cfg(unix)'.dependencies]\nsundog-gone = '1'\nsundog-platform = '1'";
+    let old = "[package]\n[target.'cfg(unix)'.dependencies]\nsundog-gone = '1'\nsundog-os = '1'";
     finds(&rules::arrows(&[Manifest::new("validator", old)]), &["sundog-gone"]);
-    let tool = "[package]\n[dependencies]\nsundog-scenario = '1'\nsundog-telemetry = '1'";
-    for folder in ["validator/node", "validator/io/platform", "validator/io/shell"] {
+    let tool = "[package]\n[dependencies]\nsundog-scenario = '1'\nsundog-types = '1'";
+    for folder in ["validator/node", "validator/os", "validator/shell"] {
         finds(
             &rules::arrows(&[Manifest::new(folder, tool)]),
             &["sundog-scenario, a tool"],
@@ -286,7 +317,7 @@ fn impure_names_are_found_where_they_are_code() {
         &rules::purity(&planted("tools/sim/src/a.rs", text)),
         &["Instant::now", "fs::", "HashMap"],
     );
-    finds(&rules::purity(&planted("validator/io/shell/src/a.rs", text)), &[]);
+    finds(&rules::purity(&planted("validator/shell/src/a.rs", text)), &[]);
     finds(&rules::purity(&planted("tower/tests/a.rs", text)), &[]);
     finds(
         &rules::purity(&planted("gossip/src/a.rs", "use rayon::prelude::*;")),
@@ -299,21 +330,21 @@ fn impure_names_are_found_where_they_are_code() {
 fn an_unbounded_channel_is_found_in_the_shell_too() {
     finds(
         &rules::channels(&planted(
-            "validator/io/shell/src/a.rs",
+            "validator/shell/src/a.rs",
             "fn f() { let (a, b) = mpsc::unbounded_channel(); }",
         )),
         &["unbounded_channel"],
     );
     finds(
         &rules::channels(&planted(
-            "validator/io/shell/src/a.rs",
+            "validator/shell/src/a.rs",
             "fn f() { let (a, b) = mpsc::channel(); }",
         )),
         &["mpsc::channel()"],
     );
     finds(
         &rules::channels(&planted(
-            "validator/io/shell/src/a.rs",
+            "validator/shell/src/a.rs",
             "fn f() { let (a, b) = mpsc::channel(CAPACITY); }",
         )),
         &[],

@@ -55,7 +55,7 @@ const SHELL_PACKAGES: &[&str] = &[
 ];
 
 /// Crates whose pure batch functions may run in parallel on rayon's pool.
-const PARALLEL: &[&str] = &["poh", "chain/runtime", "validator/io/shell", "tools/cli", "tools/bench"];
+const PARALLEL: &[&str] = &["poh", "chain/runtime", "validator/shell", "tools/cli", "tools/bench"];
 
 /// Channels without a capacity; forbidden in the shell too.
 const UNBOUNDED: &[&str] = &["unbounded", "unbounded_channel", "mpsc::channel()"];
@@ -101,6 +101,28 @@ pub(crate) fn arrows(manifests: &[Manifest]) -> Vec<String> {
             wrong.push(format!(
                 "{folder}/Cargo.toml: builds with rayon; leave a work effect instead"
             ));
+        }
+    }
+    wrong
+}
+
+/// The crate in `folder` is built with no crate whose folder starts with one of `banned`, directly or through others.
+pub(crate) fn out_of_reach(manifests: &[Manifest], folder: &str, banned: &[&str]) -> Vec<String> {
+    let mut wrong = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut pending = vec![folder];
+    while let Some(user) = pending.pop() {
+        let Some(manifest) = manifests.iter().find(|manifest| manifest.folder == user) else {
+            continue;
+        };
+        for used in manifest.dependencies.iter().filter_map(|name| tree::folder_of(name)) {
+            if banned.iter().any(|prefix| used.starts_with(prefix)) {
+                wrong.push(format!(
+                    "{folder} reaches {used} through {user}/Cargo.toml; move what it needs down"
+                ));
+            } else if seen.insert(used) {
+                pending.push(used);
+            }
         }
     }
     wrong

@@ -14,136 +14,121 @@ pub(crate) enum Io {
     Yes,
 }
 
-/// Every crate's folder, and the crates that it may use. Each of those is named by its own folder, or by a parent folder
-/// that stands for every crate below it.
+/// Every crate's folder and the crates that it may use, layer by layer from the bottom up. Each of those is named by its
+/// own folder, by a parent folder that stands for every crate below it, or by its layer.
 pub(crate) const CRATES: &[(&str, Io, &str)] = &[
+    // Data, execution and proofs.
+    ("chain/crypto", Io::No, ""),
+    ("chain/types", Io::No, "chain/crypto"),
+    ("chain/ledger", Io::No, "chain/types"),
+    ("chain/cheats", Io::No, "chain/types"),
+    ("chain/light", Io::No, "chain/types chain/cheats"),
+    ("chain/runtime", Io::No, "chain/types chain/cheats chain/light"),
+    // The protocols.
     ("poh", Io::No, "chain/types"),
     ("gossip", Io::No, "chain/types"),
     ("turbine", Io::No, "chain/types"),
     ("tower", Io::No, "chain/types"),
     ("votor", Io::No, "chain/types"),
     ("gulfstream", Io::No, "chain/types"),
-    ("chain/crypto", Io::No, ""),
-    ("chain/types", Io::No, "chain/crypto"),
-    ("chain/ledger", Io::No, "chain/types"),
-    ("chain/cheats", Io::No, "chain/types"),
-    ("chain/idl", Io::No, ""),
-    ("chain/runtime", Io::No, "chain/types chain/cheats"),
-    ("chain/light", Io::No, "chain/types chain/cheats"),
-    ("chain/join", Io::No, "chain/types chain/runtime chain/light"),
-    (
-        "api/rpc",
-        Io::No,
-        "chain/types chain/cheats chain/idl chain/ledger chain/light",
-    ),
-    ("api/geyser", Io::Yes, "chain/types chain/cheats chain/ledger api/rpc"),
-    ("api/export", Io::Yes, "chain/types"),
-    ("validator/scheduler", Io::No, "chain/types"),
+    // The node.
+    ("validator/faults", Io::No, "chain/types"),
+    ("validator/reports", Io::No, "chain/types validator/faults"),
     (
         "validator/node",
         Io::No,
-        "protocols chain/types chain/cheats chain/ledger chain/runtime validator/faults validator/scheduler \
-         validator/views/telemetry validator/views/queries",
+        "protocols chain/types chain/cheats chain/ledger chain/runtime validator/faults validator/reports",
+    ),
+    // The node's devices.
+    ("validator/os", Io::Yes, "chain/types"),
+    ("validator/storage", Io::Yes, "chain/ gossip validator/os"),
+    (
+        "validator/net",
+        Io::Yes,
+        "chain/types turbine gulfstream validator/faults validator/os",
+    ),
+    // What clients see.
+    ("api/rpc", Io::No, "chain/types chain/cheats chain/ledger chain/light"),
+    ("api/export", Io::Yes, "chain/types"),
+    (
+        "api/client",
+        Io::Yes,
+        "chain/ validator/faults validator/reports devices api/rpc",
     ),
     (
-        "validator/io/platform",
+        "api/server",
         Io::Yes,
-        "chain/types validator/views/telemetry",
-    ),
-    ("validator/io/storage", Io::Yes, "chain/ gossip validator/io/platform"),
-    (
-        "validator/io/net",
-        Io::Yes,
-        "chain/ api/rpc api/geyser turbine gulfstream validator/io/platform validator/io/storage validator/faults validator/views/telemetry validator/views/watch validator/views/queries",
+        "chain/ validator/faults validator/reports devices api/rpc api/client",
     ),
     (
-        "validator/io/handles",
+        "api/backend",
         Io::Yes,
-        "chain/ api/rpc turbine gulfstream validator/node validator/io/net validator/io/storage validator/io/platform validator/views/telemetry",
+        "chain/ protocols node devices api/rpc api/client api/server",
+    ),
+    // Running a validator.
+    (
+        "validator/startup",
+        Io::Yes,
+        "chain/ gossip validator/faults validator/node devices api/client",
     ),
     (
-        "validator/views/backend",
+        "validator/shell",
         Io::Yes,
-        "chain/ api/rpc api/geyser gulfstream validator/node validator/io/handles validator/io/net validator/io/storage validator/io/platform validator/views/telemetry",
+        "chain/ protocols node devices api/rpc api/client api/server api/backend validator/startup",
     ),
-    (
-        "validator/views/explorer",
-        Io::Yes,
-        "protocols chain/ api/rpc validator/node validator/faults validator/views/backend validator/io/net validator/io/storage validator/io/platform validator/views/telemetry validator/views/queries",
-    ),
-    (
-        "validator/io/config",
-        Io::Yes,
-        "gossip chain/types chain/light validator/node validator/io/net validator/io/storage",
-    ),
-    (
-        "validator/io/bootstrap",
-        Io::Yes,
-        "gossip chain/ validator/io/config validator/node validator/views/backend validator/io/net validator/io/storage validator/io/platform validator/faults",
-    ),
-    (
-        "validator/io/shell",
-        Io::Yes,
-        "protocols chain/ api/rpc validator/node validator/io/config validator/io/bootstrap validator/io/handles validator/views/backend validator/views/explorer validator/io/net validator/io/storage validator/io/platform validator/faults validator/views/telemetry validator/views/queries",
-    ),
+    // The tools.
     (
         "tools/debug",
         Io::Yes,
-        "chain/types chain/idl chain/ledger chain/runtime validator/views/queries",
+        "chain/types chain/ledger chain/runtime validator/reports api/rpc",
     ),
-    ("validator/io/alloc", Io::Yes, "validator/io/platform"),
-    ("validator/views/queries", Io::No, "chain/types"),
-    (
-        "validator/views/telemetry",
-        Io::No,
-        "chain/types validator/views/queries",
-    ),
-    ("validator/faults", Io::No, "chain/types validator/views/telemetry"),
-    ("validator/views/watch", Io::No, "validator/views/telemetry"),
     (
         "tools/scenario",
         Io::No,
-        "chain/types chain/cheats chain/runtime validator/views/telemetry validator/faults validator/views/queries",
+        "chain/types chain/cheats chain/runtime validator/faults validator/reports",
     ),
-    (
-        "tools/sim",
-        Io::No,
-        "protocols chain/ validator/node validator/views/telemetry validator/faults tools/scenario validator/views/queries",
-    ),
-    ("tools/network", Io::No, "protocols chain/types validator/faults"),
+    ("tools/sim", Io::No, "chain/ protocols node tools/scenario"),
+    ("tools/network", Io::No, "chain/types protocols validator/faults"),
     (
         "tools/terminal",
         Io::Yes,
-        "chain/types validator/io/platform validator/io/net validator/views/telemetry validator/views/queries",
-    ),
-    (
-        "tools/localnet",
-        Io::Yes,
-        "poh chain/ api/rpc tools/debug validator/io/net validator/io/storage validator/io/platform validator/views/telemetry validator/faults validator/views/watch tools/scenario tools/terminal tools/gateway validator/views/queries",
+        "chain/types validator/reports validator/os api/client",
     ),
     (
         "tools/gateway",
         Io::Yes,
-        "chain/types chain/runtime api/rpc validator/faults validator/io/net validator/io/storage",
+        "chain/types chain/runtime validator/faults validator/net validator/storage api/rpc api/client api/server",
+    ),
+    (
+        "tools/localnet",
+        Io::Yes,
+        "chain/ poh validator/faults validator/reports devices api/rpc api/client api/server tools/debug \
+         tools/scenario tools/terminal tools/gateway",
     ),
     (
         "tools/runner",
         Io::Yes,
-        "chain/types validator/views/queries tools/debug validator/io/net validator/io/storage tools/terminal tools/gateway tools/localnet api/rpc",
+        "chain/types validator/reports validator/net validator/storage api/rpc api/client tools/debug \
+         tools/terminal tools/gateway tools/localnet",
     ),
     (
         "tools/bench",
         Io::Yes,
-        "protocols chain/ validator/ tools/terminal tools/localnet tools/scenario tools/sim api/rpc",
+        "chain/ protocols validator/ api/rpc api/client tools/terminal tools/localnet tools/scenario tools/sim",
     ),
-    ("tools/cli", Io::Yes, "protocols chain/ api/ validator/ tools/"),
-    ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),
+    ("tools/cli", Io::Yes, "chain/ protocols validator/ api/ tools/"),
+    // The binary, the test harness and the tests.
+    ("validator", Io::Yes, "validator/os tools/cli"),
     ("clients/rust", Io::Yes, ""),
-    ("tests", Io::Yes, "protocols chain/ api/ validator/ tools/ clients/"),
+    ("tests", Io::Yes, "chain/ protocols validator/ api/ tools/ clients/"),
 ];
 
 /// What `protocols` stands for in [`CRATES`].
 const PROTOCOLS: [&str; 6] = ["poh", "tower", "votor", "gossip", "turbine", "gulfstream"];
+/// What `node` stands for in [`CRATES`].
+const NODE: [&str; 3] = ["validator/faults", "validator/reports", "validator/node"];
+/// What `devices` stands for in [`CRATES`].
+const DEVICES: [&str; 3] = ["validator/os", "validator/storage", "validator/net"];
 
 /// The folder of one of our packages.
 pub(crate) fn folder_of(package: &str) -> Option<&'static str> {
@@ -180,6 +165,8 @@ pub(crate) fn may_use(user: &str, used: &str) -> bool {
         .map_or("", |(.., allowed)| allowed);
     let covers = |entry: &str| match entry {
         "protocols" => PROTOCOLS.contains(&used),
+        "node" => NODE.contains(&used),
+        "devices" => DEVICES.contains(&used),
         _ => entry == used || entry.ends_with('/') && used.starts_with(entry),
     };
     allowed.split_whitespace().any(covers)

@@ -99,7 +99,7 @@ fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
         "{:#?}",
         joined.log()
     );
-    let client = sundog_net::client::Client::new(&format!("http://{}", joined.bound().rpc));
+    let client = sundog_client::Client::new(&format!("http://{}", joined.bound().rpc));
     let goal = localnet.slot(0, "finalized") + 8;
     until("it follows", || {
         client

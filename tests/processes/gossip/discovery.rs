@@ -9,7 +9,8 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
-use sundog_net::{bound::Bound, client::Client, port_claim::PortClaim};
+use sundog_client::Client;
+use sundog_net::{bound::Bound, port_claim::PortClaim};
 
 fn text(path: &Path) -> String {
     path.to_str().expect("UTF-8").to_owned()

@@ -5,17 +5,15 @@ use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{net::SocketAddr, path::Path};
-use sundog_net::client::Client;
-use sundog_rpc::{
-    Commitment,
-    peers::{PATH, PeerList},
-};
+use sundog_client::Client;
+use sundog_rpc::{Commitment, rest::PEERS_PATH};
 use sundog_storage::files::write_keypair;
+use sundog_types::peer_list::PeerList;
 
 /// The registry of a node, which must respond and must be within its limit.
 #[track_caller]
 fn registry(rpc: SocketAddr) -> PeerList {
-    let url = format!("http://{rpc}{PATH}");
+    let url = format!("http://{rpc}{PEERS_PATH}");
     let text = Client::new(&url).get(&url).expect("the node responds");
     let list: PeerList = serde_json::from_str(&text).expect("a list of peers");
     assert!(list.max_peers.is_none_or(|max| list.connected_count <= max), "{text}");

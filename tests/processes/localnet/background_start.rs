@@ -2,7 +2,7 @@
 
 use crate::support::{Scripted, program};
 use serde_json::{Value, json};
-use sundog_net::client::Client;
+use sundog_client::Client;
 
 #[test]
 fn a_script_goes_on_when_its_localnet_is_ready_and_ends_it_later() {

@@ -7,8 +7,9 @@ use std::{
     net::{SocketAddr, TcpListener, TcpStream},
     time::Duration,
 };
-use sundog_net::{bound::Bound, client::Client};
-use sundog_platform::kernel::process::{self, Signal};
+use sundog_client::Client;
+use sundog_net::bound::Bound;
+use sundog_os::kernel::process::{self, Signal};
 
 const ADDRESS: &str = "9hgprgZiRWmy8KkfvUuaVkDGrqo9GzeXMohwq6BazgUY";
 

@@ -20,7 +20,7 @@ use std::{
     time::Duration,
 };
 use sundog_cheats::to_hex;
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_tests::programs::sbpf_v3;
 use sundog_types::{Pubkey, transaction::encode_transaction};
 

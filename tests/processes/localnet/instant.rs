@@ -8,7 +8,7 @@ use crate::support::{
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
 use std::time::{Duration, Instant, SystemTime};
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_types::{payments, transaction::encode_transaction};
 
 fn unix_seconds() -> u64 {

@@ -11,8 +11,9 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command},
 };
-use sundog_net::{client::Client, port_claim::PortClaim};
-use sundog_platform::kernel::process::{Signal, signal};
+use sundog_client::Client;
+use sundog_net::port_claim::PortClaim;
+use sundog_os::kernel::process::{Signal, signal};
 
 /// The `sundog` processes that have a socket to or from a port, as `lsof -t -i:PORT` finds them.
 fn owners(port: u16) -> Vec<u32> {

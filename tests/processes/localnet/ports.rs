@@ -11,7 +11,7 @@ use std::{
     net::{Ipv4Addr, TcpListener, TcpStream, UdpSocket},
     process::Command,
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 
 /// Each of our names, with its line for a start in the background, and its flags for the address and the RPC port.
 const NAMES: [[&str; 4]; 3] = [

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
 };
-use sundog_platform::kernel::process::{self, Signal};
+use sundog_os::kernel::process::{self, Signal};
 
 /// Sends a signal to a process that was started by this test or its localnet.
 fn signal(pid: u64, signal: Signal) {

@@ -3,7 +3,7 @@
 use crate::support::{Scripted, until};
 use serde_json::Value;
 use std::fs;
-use sundog_net::{client::Client, scrape};
+use sundog_client::{Client, scrape};
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]

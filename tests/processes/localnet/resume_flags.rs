@@ -8,7 +8,7 @@ use crate::support::{
 };
 use serde_json::{Value, json};
 use std::{fs, path::Path};
-use sundog_net::client::Client;
+use sundog_client::Client;
 
 /// Whether any file below a directory contains this text.
 fn contains(path: &Path, text: &str) -> bool {

@@ -3,7 +3,7 @@
 use crate::support::{program, rpc::address, until};
 use std::{path::PathBuf, process::Command, time::Duration};
 use sundog_harness::{Builder, Localnet, json};
-use sundog_platform::kernel::process::{Signal, is_running, signal};
+use sundog_os::kernel::process::{Signal, is_running, signal};
 use sundog_tests::programs::sbpf_v3;
 
 fn builder() -> Builder {

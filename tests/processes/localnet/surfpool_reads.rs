@@ -16,7 +16,7 @@ use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
 use std::{net::TcpStream, path::Path, time::Duration};
 use sundog_cheats::to_hex;
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_types::{Pubkey, Signature, payments, transaction::encode_transaction};
 use tokio_tungstenite::tungstenite::{self, WebSocket, stream::MaybeTlsStream};
 

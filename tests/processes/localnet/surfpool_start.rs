@@ -13,7 +13,7 @@ use std::{
     process::{Child, Command, Stdio},
     time::Duration,
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_storage::files::write_keypair;
 use sundog_tests::programs::sbpf_v3;
 use tempfile::TempDir;
@@ -94,7 +94,7 @@ impl AnchorLocalnet {
         --disable-instruction-profiling --max-profiles 1 --no-studio --legacy-anchor-compatibility \
         --anchor-test-config-path Anchor.toml";
         let mut command = Command::new(program());
-        sundog_platform::kernel::parent::end_with_parent(&mut command);
+        sundog_os::kernel::parent::end_with_parent(&mut command);
         command
             .args(["anchor", "-c", line])
             .current_dir(root)
@@ -135,7 +135,7 @@ impl AnchorLocalnet {
         until("its nodes end", || {
             !pids
                 .clone()
-                .any(|pid| sundog_platform::kernel::process::is_running(pid as u32))
+                .any(|pid| sundog_os::kernel::process::is_running(pid as u32))
         });
     }
 }

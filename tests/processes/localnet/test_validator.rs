@@ -18,7 +18,7 @@ use std::{
     process::{Command, Output},
     sync::Arc,
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_storage::files::read_keypair;
 
 /// A directory with a link named `solana-test-validator`.

@@ -7,7 +7,7 @@ use crate::support::{
 };
 use serde_json::Value;
 use solana_sdk_ids::sysvar::clock;
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_rpc::Commitment;
 
 fn json_of(arguments: &[String]) -> Value {

@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_runtime::GenesisConfig;
 use sundog_storage::files::write_keypair;
 use sundog_types::Pubkey;

@@ -13,8 +13,8 @@ use std::{
     net::TcpListener,
     process::{Child, Command, Stdio},
 };
-use sundog_net::client::Client;
-use sundog_platform::kernel::process::{self, Signal};
+use sundog_client::Client;
+use sundog_os::kernel::process::{self, Signal};
 use sundog_rpc::Commitment;
 use sundog_storage::files;
 

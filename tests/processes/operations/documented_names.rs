@@ -9,8 +9,8 @@ use solana_signer::Signer as _;
 use std::{
     collections::BTreeSet, fs, os::unix::process::CommandExt as _, path::Path, process::Command, time::Duration,
 };
-use sundog_net::client::{Client, Preflight};
-use sundog_platform::kernel::process::{Signal, signal};
+use sundog_client::{Client, Preflight};
+use sundog_os::kernel::process::{Signal, signal};
 use sundog_types::{Pubkey, payments, sbpf, transaction::encode_transaction};
 
 /// The release whose localnet the commands read.

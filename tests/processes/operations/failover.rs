@@ -4,7 +4,7 @@ use crate::support::{Localnet, Validator, program, rpc::call, run, until};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use std::{fs, path::Path, process::Command};
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_rpc::Commitment;
 use sundog_storage::files::{read_keypair, write_keypair};
 

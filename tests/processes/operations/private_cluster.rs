@@ -11,8 +11,9 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
-use sundog_net::{bound::Bound, client::Client, port_claim::PortClaim};
-use sundog_platform::kernel::process::is_running;
+use sundog_client::Client;
+use sundog_net::{bound::Bound, port_claim::PortClaim};
+use sundog_os::kernel::process::is_running;
 use sundog_runtime::{GenesisConfig, Rules, genesis::ALPENGLOW_GATE};
 use sundog_storage::{files, tower_file::TowerFile};
 use sundog_types::{Hash, Pubkey, payments::transfer};

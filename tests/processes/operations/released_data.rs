@@ -11,10 +11,10 @@ use std::{
     process::Command,
     sync::Arc,
 };
-use sundog_config::Settings;
+use sundog_client::Client;
 use sundog_ledger::MemoryStore;
-use sundog_net::client::Client;
 use sundog_runtime::snapshot::Import;
+use sundog_startup::config::Settings;
 use sundog_storage::snapshots::archive;
 use tempfile::TempDir;
 

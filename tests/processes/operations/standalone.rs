@@ -12,8 +12,8 @@ use std::{
     process::{Command, Stdio},
     time::Duration,
 };
-use sundog_net::client::Client;
-use sundog_platform::kernel::process::{self, Signal};
+use sundog_client::Client;
+use sundog_os::kernel::process::{self, Signal};
 
 #[test]
 fn a_rotated_log_is_reopened_with_or_without_sigusr1_under_solanas_filter() {

@@ -10,7 +10,7 @@ use std::{
     process::{Command, Stdio},
     thread,
 };
-use sundog_platform::kernel::process::{self, Signal};
+use sundog_os::kernel::process::{self, Signal};
 use sundog_types::Signature;
 
 /// These merge the replies of all nodes, and name those that they leave out.

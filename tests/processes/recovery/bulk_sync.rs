@@ -3,7 +3,7 @@
 use crate::support::{Localnet, until};
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_ledger::Ledger;
-use sundog_platform::kernel::process::{self, Signal};
+use sundog_os::kernel::process::{self, Signal};
 use sundog_storage::store::FjallStore;
 
 /// Slots that the others finalize in the meantime: seven times the distance at which a node starts to fetch in bulk.

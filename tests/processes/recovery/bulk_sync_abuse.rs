@@ -58,7 +58,7 @@ impl Target {
     }
 
     fn resident_bytes(&self) -> u64 {
-        sundog_platform::usage::memory_bytes(self.pid).expect("it runs")
+        sundog_os::usage::memory_bytes(self.pid).expect("it runs")
     }
 
     /// Asserts that its memory has not grown beyond the bound.

@@ -10,8 +10,8 @@ use std::{
     fs,
     path::{Path, PathBuf},
 };
-use sundog_net::client::Client;
-use sundog_platform::kernel::process::Signal;
+use sundog_client::Client;
+use sundog_os::kernel::process::Signal;
 use sundog_storage::{files, snapshots::Name, store::FjallStore};
 
 /// A chain of one validator, which has stopped, and two of its archives, the older first.

@@ -3,7 +3,7 @@
 use crate::support::{Localnet, Validator, any_ports, joining::flags, run, until};
 use serde_json::json;
 use solana_keypair::Keypair;
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_rpc::Commitment;
 use sundog_storage::files::write_keypair;
 

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use std::time::Duration;
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_storage::files::read_keypair;
 use sundog_types::{Pubkey, payments, transaction::encode_transaction};
 

@@ -3,7 +3,8 @@
 use super::program;
 use serde_json::{Value, json};
 use std::{fs, path::Path, process::Command};
-use sundog_net::{client::Client, port_claim::PortClaim};
+use sundog_client::Client;
+use sundog_net::port_claim::PortClaim;
 
 /// The runner's RPC port, above which ten more are free. Only the suite has this variable.
 const PORT: &str = "OWN_VALIDATORS_PORT";

@@ -7,8 +7,9 @@ use std::{
     path::PathBuf,
     process::{Child, Command, ExitStatus, Stdio},
 };
-use sundog_net::{bound::Bound, client::Client};
-use sundog_platform::kernel::process::{self, Signal};
+use sundog_client::Client;
+use sundog_net::bound::Bound;
+use sundog_os::kernel::process::{self, Signal};
 use sundog_storage::files;
 
 /// A directory with a genesis, and a folder of keys for each of its equal validators.

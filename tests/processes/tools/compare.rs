@@ -12,7 +12,7 @@ use std::{
     path::Path,
     process::{Command, Stdio},
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_types::{
     payments,
     sbpf::{self, Op},
@@ -93,7 +93,7 @@ fn compare(root: &Path, options: &str, code: u8, tests: fn(&Client)) -> (Option<
         payer().pubkey()
     );
     let mut command = Command::new(program());
-    sundog_platform::kernel::parent::end_with_parent(&mut command);
+    sundog_os::kernel::parent::end_with_parent(&mut command);
     command.args(
         format!(
             "compare {options} {cluster} --bpf-program {} target/deploy/vault.so",

@@ -18,7 +18,7 @@ use std::{
     process::{Command, Stdio},
 };
 use sundog_cheats::to_hex;
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_tests::programs::sbpf_v3;
 use sundog_types::{payments, transaction::encode_transaction};
 use tempfile::TempDir;
@@ -103,7 +103,7 @@ fn suite(client: &Client) {
 /// code, summary and messages.
 fn cover(root: &Path, options: &str, code: u8, tests: fn(&Client)) -> (Option<i32>, Value, String) {
     let mut command = Command::new(program());
-    sundog_platform::kernel::parent::end_with_parent(&mut command);
+    sundog_os::kernel::parent::end_with_parent(&mut command);
     command.args(format!("coverage --json {} {options}", flags()).split_whitespace());
     command.args([
         "--",

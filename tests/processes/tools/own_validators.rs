@@ -13,8 +13,8 @@ use std::{
     io::{BufRead as _, BufReader},
     process::{Child, Command, Stdio},
 };
-use sundog_net::client::Client;
-use sundog_platform::kernel::process::{Signal, is_running, signal};
+use sundog_client::Client;
+use sundog_os::kernel::process::{Signal, is_running, signal};
 use sundog_storage::files::{read_keypair, write_keypair};
 
 fn command(line: &str) -> Command {

@@ -2,7 +2,7 @@
 
 use crate::support::{Ended, run, until};
 use std::{fs, path::Path};
-use sundog_platform::kernel::process;
+use sundog_os::kernel::process;
 
 /// The command of these tests. Its first argument chooses what it does.
 const APP: &str = r#"

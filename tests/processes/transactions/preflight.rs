@@ -5,7 +5,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
 use solana_keypair::Keypair;
 use std::sync::Barrier;
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_storage::files::read_keypair;
 use sundog_types::{Pubkey, payments, transaction::encode_transaction};
 

@@ -14,7 +14,7 @@ use std::{
     net::{SocketAddr, TcpStream},
     time::Duration,
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_rpc::Commitment;
 use sundog_storage::files::read_keypair;
 use sundog_types::Pubkey;
@@ -93,7 +93,7 @@ impl Node {
     /// Only Linux can reset the peak, so other systems report current memory.
     fn peak_mib(&self) -> u64 {
         if !cfg!(target_os = "linux") {
-            return sundog_platform::usage::memory_bytes(self.pid as u32).expect("it runs") >> 20;
+            return sundog_os::usage::memory_bytes(self.pid as u32).expect("it runs") >> 20;
         }
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid)).expect("it runs");
         let peak = status.lines().find_map(|line| {

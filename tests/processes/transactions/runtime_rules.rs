@@ -9,7 +9,7 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
 use std::{fs::File, path::Path};
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_storage::files::read_keypair;
 use sundog_tests::programs::{Deployment, sbpf_v3, version_1};
 use sundog_types::{Pubkey, transaction::encode_transaction};

@@ -1,11 +1,11 @@
 //! Proofs from Alpenglow's finalization certificates, with real BLS signatures.
 
 use crate::support::proofs::{Chain, forged};
-use sundog_join::stakes_of;
 use sundog_light::{
     Certificate, Trust,
     prove::{self, Wanted},
 };
+use sundog_runtime::state_sync::stakes_of;
 use sundog_sim::{Setup, World, WorldConfig};
 use sundog_types::{Epoch, Hash, alpenglow::Scheme};
 

@@ -8,13 +8,12 @@ use rand::{Rng as _, SeedableRng as _};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::sync::Arc;
-use sundog_join::stakes_of;
 use sundog_light::{
     AllAccounts, Certificate, Confirmed, Inclusion, Refusal, Trust, WriteSet,
     prove::{self, Blocks, Wanted},
     wire,
 };
-use sundog_runtime::Bank;
+use sundog_runtime::{Bank, state_sync::stakes_of};
 use sundog_sim::{World, WorldConfig};
 use sundog_types::{
     Epoch, Hash, Pubkey, Signature, Slot,

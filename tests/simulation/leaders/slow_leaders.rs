@@ -2,8 +2,8 @@
 
 use crate::support::{PATIENCE, holds_under, identity, run_for};
 use std::time::Duration;
+use sundog_reports::telemetry::Cause;
 use sundog_sim::{Setup, World, WorldConfig, stress::HeavyCall};
-use sundog_telemetry::Cause;
 use sundog_types::{alpenglow::Scheme, transaction::encode_transaction};
 
 /// It has a fifth of the stake.

@@ -3,9 +3,9 @@
 use crate::support::{identity, sample};
 use std::time::Duration;
 use sundog_faults::{FaultCommand, Network, Order};
+use sundog_reports::telemetry::{Cause, Condition, Diagnosis, Glance};
 use sundog_scenario::{Period, Scenario, Stage as _};
 use sundog_sim::{SimStage, World};
-use sundog_telemetry::{Cause, Condition, Diagnosis, Glance};
 use sundog_types::ConsensusKind;
 
 /// Every fault command. N is the node, and P are its peers.

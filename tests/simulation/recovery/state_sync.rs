@@ -2,7 +2,6 @@
 
 use crate::support::proofs::{Chain, forged};
 use std::sync::Arc;
-use sundog_join::{Checked, Draft, Offer};
 use sundog_ledger::MemoryStore;
 use sundog_light::{
     AncestryError, Anchor, Checkpoint, Refusal,
@@ -13,6 +12,7 @@ use sundog_node::way_back;
 use sundog_runtime::{
     Bank,
     snapshot::{Rebuild, SnapshotError, Subtotal},
+    state_sync::{Checked, Draft, Offer},
 };
 use sundog_sim::{World, WorldConfig};
 use sundog_types::{HardForks, Slot, alpenglow::Scheme, header::Header};
@@ -210,7 +210,7 @@ fn a_returning_node_needs_no_checkpoint_while_the_stakes_are_those_that_it_knew(
     };
     let mut chain = Chain(World::new(config));
     let old_root = chain.run_to(|bank| bank.block_height() > 4);
-    let known = sundog_join::stakes_of(&old_root, old_root.epoch()).expect("its own epoch");
+    let known = sundog_runtime::state_sync::stakes_of(&old_root, old_root.epoch()).expect("its own epoch");
     let served = chain.serve(165);
     let offer = chain.offer(&served);
     chain.assert_joins(

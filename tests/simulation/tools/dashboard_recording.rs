@@ -2,8 +2,8 @@
 
 use crate::support::three;
 use std::time::Duration;
+use sundog_reports::telemetry::{Glance, NoteKind};
 use sundog_sim::votes::{self, VotesConfig};
-use sundog_telemetry::{Glance, NoteKind};
 
 #[test]
 fn a_recording_describes_a_fork_and_does_not_change_the_history() {

@@ -4,12 +4,12 @@ use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_faults::{FaultCommand, Refusal};
+use sundog_reports::telemetry::{Batch, NoteKind};
 use sundog_scenario::{
     Broken, Level, Life, NO_BROKEN_LOCKOUT, NO_HALT, NO_NODE_FAILS, NO_TWO_ROOTS, Period, RECOVERS, Report, Scenario,
     Sending, Stage, Verdict,
 };
 use sundog_sim::SimStage;
-use sundog_telemetry::{Batch, NoteKind};
 use sundog_types::{Hash, Pubkey, Signature};
 
 /// Something that correct simulated nodes never show.

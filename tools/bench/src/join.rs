@@ -9,9 +9,9 @@ use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
 };
+use sundog_client::Client;
 use sundog_localnet::{Cluster, OwnLocalnet};
-use sundog_net::client::Client;
-use sundog_platform::{
+use sundog_os::{
     kernel::process::{self, Signal},
     usage::memory_bytes,
 };

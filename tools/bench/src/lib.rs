@@ -212,9 +212,7 @@ pub(crate) fn keep<T>(value: T) {
 
 /// Resident memory of this process.
 pub(crate) fn resident_bytes() -> Option<usize> {
-    sundog_platform::usage::memory_bytes(std::process::id())?
-        .try_into()
-        .ok()
+    sundog_os::usage::memory_bytes(std::process::id())?.try_into().ok()
 }
 
 /// Runs the benchmark that the arguments name, and prints its figures.

@@ -5,7 +5,7 @@
 use ed25519_dalek::{Signer as _, SigningKey, VerifyingKey};
 use flume::{RecvTimeoutError, Sender};
 use std::{hint::black_box, thread::JoinHandle, time::Duration};
-use sundog_platform::kernel::thread::cpu_time;
+use sundog_os::kernel::thread::cpu_time;
 
 /// Sampling takes under 1% of a core.
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);

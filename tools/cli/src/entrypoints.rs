@@ -3,8 +3,7 @@
 
 use anyhow::ensure;
 use std::net::SocketAddr;
-use sundog_bootstrap::entrypoints::look_up;
-use sundog_config::entrypoints::Entrypoint;
+use sundog_startup::{bootstrap::entrypoints::look_up, config::entrypoints::Entrypoint};
 
 /// The addresses of each name that resolves. Prints a warning for each of the others.
 pub(crate) fn resolve(names: &[String]) -> anyhow::Result<Vec<Vec<SocketAddr>>> {

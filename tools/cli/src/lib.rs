@@ -182,7 +182,7 @@ fn parse_or_exit(version: &'static str) -> Cli {
 pub fn main(version: &'static str) -> ExitCode {
     #[cfg(target_os = "linux")]
     if std::process::id() == 1 {
-        match sundog_platform::kernel::init::supervise() {
+        match sundog_os::kernel::init::supervise() {
             Ok(code) => return code,
             Err(error) => tell(format_args!(
                 "warning: as process 1, this command cannot reap orphans ({error})"
@@ -196,7 +196,7 @@ fn run(version: &'static str) -> ExitCode {
     let opened = events::open();
     let cli = parse_or_exit(version);
     // macOS allows 256 open files, which a ledger and a few connections exceed.
-    sundog_platform::kernel::handles::raise();
+    sundog_os::kernel::handles::raise();
     let mut code = ExitCode::SUCCESS;
     let done = opened.and(limit_cpu()).and_then(|()| match cli.command {
         Command::Localnet(args) => localnet::run(&args, &NodeLedgers),

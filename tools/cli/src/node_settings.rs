@@ -3,8 +3,8 @@
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{Arg, Args as _, Command};
 use std::path::Path;
-use sundog_config::Settings;
 use sundog_localnet::directory::setups::{self, check_is_free};
+use sundog_startup::config::Settings;
 use sundog_terminal::invocation::{meant, parse};
 
 /// The kinds of value that name nothing outside the node: no file, host or key.

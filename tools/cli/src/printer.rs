@@ -1,8 +1,10 @@
 //! Turns the steps of a journey into terminal lines, each once, while the journey is still growing.
 
 use std::{collections::BTreeMap, time::Duration};
-use sundog_queries::text::grouped;
-use sundog_telemetry::trace::{Mechanism, Step, Tone};
+use sundog_reports::{
+    queries::text::grouped,
+    telemetry::trace::{Mechanism, Step, Tone},
+};
 use sundog_terminal::{
     say,
     screen::{Screen, folded},
@@ -123,8 +125,10 @@ pub(crate) fn print_page([name, purpose]: [&str; 2], lines: &[String]) {
 mod tests {
     use super::*;
     use serde_json::json;
-    use sundog_queries::{Answer, NodeId};
-    use sundog_telemetry::trace::Journey;
+    use sundog_reports::{
+        queries::{Answer, NodeId},
+        telemetry::trace::Journey,
+    };
 
     fn steps(count: u64) -> Vec<Step> {
         let marks = Vec::from_iter((0..count).map(|at| json!({"at": at, "words": format!("did {at}\u{7}")})));

@@ -5,7 +5,7 @@ use serde::Serialize;
 use serde_json::Value;
 use solana_account::Account;
 use std::{collections::BTreeMap, fs, path::Path};
-use sundog_idl::Idl;
+use sundog_rpc::idl::Idl;
 use sundog_types::Pubkey;
 
 /// The most bytes of a change that are shown.

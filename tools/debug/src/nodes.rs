@@ -9,7 +9,7 @@ use crate::{
     workspace::Workspace,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use sundog_queries::{
+use sundog_reports::queries::{
     NodeId, Source,
     executions::{Execution, ExecutionKind},
     query,

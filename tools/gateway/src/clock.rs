@@ -4,7 +4,7 @@ use std::{
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_rpc::Commitment;
 use tokio::sync::watch;
 

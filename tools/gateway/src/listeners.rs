@@ -17,7 +17,8 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use sundog_net::{capped::Capped, http_server, port_claim::PortClaim, sockets::bind_exclusively};
+use sundog_net::{port_claim::PortClaim, sockets::bind_exclusively};
+use sundog_server::{capped::Capped, http_server};
 
 /// Connections on each port. When it is full, the longest idle one is closed, or the newcomer gets a 429.
 const CONNECTIONS_MAX: usize = 1_024;

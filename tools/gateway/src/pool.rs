@@ -12,7 +12,7 @@ use hyper_util::{
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sundog_net::client::{Client, RequestError, SignatureStatus, WithContext};
+use sundog_client::{Client, RequestError, SignatureStatus, WithContext};
 
 /// Idle connections that are kept to each node. Further ones are closed.
 const IDLE_CONNECTIONS_MAX: usize = 32;

@@ -4,7 +4,7 @@ use crate::{Commitment, Transaction, pool::Pool};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use solana_message::VersionedMessage;
-use sundog_net::client::{Client, WithContext};
+use sundog_client::{Client, WithContext};
 use sundog_types::{
     Pubkey,
     bounded::{BoundedMap, Evict},

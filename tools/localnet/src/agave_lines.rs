@@ -3,7 +3,7 @@
 use serde_json::json;
 use solana_rpc_client_types::response::RpcContactInfo;
 use std::{fmt::Display, time::Duration};
-use sundog_net::client::{Client, Health, RequestError};
+use sundog_client::{Client, Health, RequestError};
 use sundog_rpc::{Commitment, error::NO_SNAPSHOT};
 use sundog_types::{Pubkey, RpcSlot, Sol};
 

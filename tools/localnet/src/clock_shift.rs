@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// Where the replies of `sundog_queries` have times. `*` is each item of a list. Accounts and instructions can have fields
+/// Where the replies of `sundog_reports::queries` have times. `*` is each item of a list. Accounts and instructions can have fields
 /// with the same names, so the whole path counts.
 const TIMES: &[&str] = &[
     "*.at",
@@ -57,7 +57,7 @@ fn shift(value: &mut Value, path: &str, offset_ms: i64) {
 mod tests {
     use super::*;
     use serde_json::json;
-    use sundog_queries::{Facts as _, transaction::TransactionReport};
+    use sundog_reports::queries::{Facts as _, transaction::TransactionReport};
 
     /// A report in which every time is `at`, and so is a slot.
     fn report(at: u64) -> Value {

@@ -9,8 +9,8 @@ use crate::{
 };
 use std::path::{Path, PathBuf};
 use sundog_debug::{Report, Workspace};
-use sundog_platform::kernel::priority;
-use sundog_queries::Source;
+use sundog_os::kernel::priority;
+use sundog_reports::queries::Source;
 use sundog_storage::unflushed;
 use sundog_types::{RpcSlot, Signature};
 

@@ -4,10 +4,11 @@ use crate::{Cluster, ClusterNode, Layout, clock_shift};
 use anyhow::Context as _;
 use serde_json::Value;
 use std::{cell::RefCell, collections::BTreeMap, thread};
-use sundog_net::client::{CallError, Client, RequestError};
-use sundog_net::page::Remote;
-use sundog_queries::{Answer, Gathered, NodeId, Reply, Silence, Source, Unanswered, features::FeatureReport, query};
-use sundog_telemetry::{Member, trace::Names};
+use sundog_client::{CallError, Client, RequestError, dashboard::Remote};
+use sundog_reports::{
+    queries::{Answer, Gathered, NodeId, Reply, Silence, Source, Unanswered, features::FeatureReport, query},
+    telemetry::{Member, trace::Names},
+};
 
 /// The most silent nodes that are named: twice as many as a localnet has. Further ones are left out.
 const SILENT_MAX: usize = 64;

@@ -5,7 +5,7 @@
 
 use crate::{Cluster, Interrupt, Layout, StartArgs, console::control, spec};
 use std::time::{Duration, Instant};
-use sundog_net::client::Client;
+use sundog_client::Client;
 
 /// How long a signal may take to close a port. A start beside a localnet that goes on is refused this much later.
 const SIGNAL_WAIT: Duration = Duration::from_secs(2);

@@ -6,11 +6,13 @@ use std::{
     path::Path,
     time::{Duration, Instant},
 };
-use sundog_net::page::Remote;
-use sundog_platform::clock::unix_ms;
-use sundog_queries::{Gathered, NodeId, Silence, Source as _};
+use sundog_client::dashboard::Remote;
+use sundog_os::clock::unix_ms;
+use sundog_reports::{
+    queries::{Gathered, NodeId, Silence, Source as _},
+    telemetry::{Journal, Note, NoteKind, Recording},
+};
 use sundog_storage::files;
-use sundog_telemetry::{Journal, Note, NoteKind, Recording};
 use sundog_terminal::{invocation::meant, progress::Spinner, tell};
 
 /// Notes of a recording: hours of three nodes. Of a longer one the end is kept.
@@ -133,7 +135,7 @@ pub fn check_replay_file(file: &Path) -> anyhow::Result<()> {
 
 /// Writes a recording as a page, and says so.
 pub fn write_replay(file: &Path, recording: &Recording) -> anyhow::Result<()> {
-    let page = sundog_watch::page::replay(recording);
+    let page = sundog_server::dashboard::page::replay(recording);
     files::write_whole(&meant(file), page.as_bytes()).with_context(|| unwritable(file))?;
     tell(format_args!(
         "wrote {} ({} KB); open it in a browser",

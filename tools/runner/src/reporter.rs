@@ -6,7 +6,7 @@ use crate::{
     trial::Trial,
 };
 use std::io::{IsTerminal as _, Write as _};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::{invocation::meant, say};
 
 /// How many lines of a failed app's output, and how many warnings of a run, are printed.

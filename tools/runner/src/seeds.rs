@@ -14,7 +14,7 @@ use crate::{
 };
 use std::time::{Duration, Instant};
 use sundog_gateway::{Profile, fault::Fault, plan::Plan, scope::Scope};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::say;
 
 /// A failure with more faults is repeated by its seed, to keep the command short.

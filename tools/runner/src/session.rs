@@ -21,7 +21,7 @@ use sundog_gateway::{
     plan::Plan,
 };
 use sundog_localnet::Interrupt;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::{invocation::meant, say, tell};
 
 const FAILED_UNDER_CONDITIONS: u8 = 1;

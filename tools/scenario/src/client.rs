@@ -292,7 +292,7 @@ mod tests {
     struct Stalled;
 
     impl Stage for Stalled {
-        fn wait(&mut self, _: Duration) -> Result<sundog_telemetry::Batch, Broken> {
+        fn wait(&mut self, _: Duration) -> Result<sundog_reports::telemetry::Batch, Broken> {
             Ok(Default::default())
         }
         fn now(&self) -> Duration {

@@ -2,7 +2,7 @@
 
 use crate::picture::Picture;
 use std::collections::BTreeSet;
-use sundog_telemetry::BlockKey;
+use sundog_reports::telemetry::BlockKey;
 
 impl Picture {
     /// The tips of the forks that these nodes last voted on. A vote for an ancestor of another vote adds no fork.

@@ -2,8 +2,10 @@
 
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_queries::NodeId;
-use sundog_telemetry::{BlockKey, Note, NoteKind};
+use sundog_reports::{
+    queries::NodeId,
+    telemetry::{BlockKey, Note, NoteKind},
+};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// The most blocks above the finalized one that are followed. When full, the lowest is left out of the figures.
@@ -211,7 +213,7 @@ impl Gauge {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_telemetry::State;
+    use sundog_reports::telemetry::State;
 
     fn block(slot: u64, parent: u64) -> NoteKind {
         NoteKind::Block {

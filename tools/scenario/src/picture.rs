@@ -2,8 +2,10 @@
 
 use crate::{Broken, Level, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS};
 use std::collections::BTreeMap;
-use sundog_queries::NodeId;
-use sundog_telemetry::{Batch, BlockKey, NoteKind, State, Vote, event::Event};
+use sundog_reports::{
+    queries::NodeId,
+    telemetry::{Batch, BlockKey, NoteKind, State, Vote, event::Event},
+};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// The most blocks, leaders and events that are kept. The oldest go, and nothing is concluded from them any more.

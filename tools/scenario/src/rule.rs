@@ -3,7 +3,7 @@
 use crate::{Level, balance::Balance, cheating};
 use std::{fmt, str::FromStr};
 use sundog_faults::{Refusal, Span, in_words, notation, refuse};
-use sundog_telemetry::event::Code;
+use sundog_reports::telemetry::event::Code;
 use sundog_types::Pubkey;
 
 /// All roots are on one chain. This and the next two are checked in every scenario.

@@ -5,7 +5,7 @@ use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_faults::{FaultCommand, Refusal};
-use sundog_telemetry::Batch;
+use sundog_reports::telemetry::Batch;
 use sundog_types::{Hash, Pubkey, Signature};
 
 /// A commitment level.

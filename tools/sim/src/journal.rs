@@ -1,8 +1,11 @@
 //! What the simulations share to write a run's journal: the notes that the dashboard plays back.
 
 use crate::cuts::Cuts;
-use sundog_queries::NodeId;
-use sundog_telemetry::{About, Batch, Journal, Link, Member, Network, Note, NoteKind};
+use sundog_faults::status::{Link, Network};
+use sundog_reports::{
+    queries::NodeId,
+    telemetry::{About, Batch, Journal, Member, Note, NoteKind},
+};
 
 /// About what 200 nodes produce in 1,500 slots, which a browser can still open. When full, the oldest notes are dropped.
 const NOTES_MAX: usize = 1 << 20;

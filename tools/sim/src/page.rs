@@ -56,7 +56,7 @@ pub(super) fn percent(share: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_queries::text::grouped;
+    use sundog_reports::queries::text::grouped;
 
     #[test]
     fn a_table_replaces_the_text_between_its_markers() {

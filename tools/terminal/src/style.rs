@@ -1,7 +1,7 @@
 //! Colors for standard output. They are left out in a pipe, and with `NO_COLOR`.
 
 use console::style;
-use sundog_telemetry::trace::Tone;
+use sundog_reports::telemetry::trace::Tone;
 
 /// A heading.
 #[must_use]

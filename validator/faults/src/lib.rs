@@ -27,6 +27,7 @@ mod order;
 mod region;
 mod risk;
 mod rules;
+pub mod status;
 mod target;
 mod timers;
 

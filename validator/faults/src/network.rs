@@ -2,7 +2,7 @@
 
 use crate::{
     Act, Fault, FaultCommand, File, Flow, Link, LinkFaults, NodeFault, NodeFaults, PeerRules, Refusal, Region, Rules,
-    refuse,
+    refuse, status,
 };
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -235,15 +235,15 @@ impl Network {
     }
 
     /// As the page shows it among this many nodes, of which some are down.
-    pub fn shown(&self, nodes: usize, down: Vec<usize>) -> sundog_telemetry::Network {
-        let link = |link: &Link| sundog_telemetry::Link {
+    pub fn shown(&self, nodes: usize, down: Vec<usize>) -> status::Network {
+        let link = |link: &Link| status::Link {
             from: link.from,
             to: link.to,
             blocked: link.treatment.block && link.protocols.is_empty(),
             fault: link.to_string().split_once(": ").unwrap_or_default().1.to_owned(),
         };
         let groups = (0..nodes).filter_map(|node| self.group_of(node)).collect();
-        sundog_telemetry::Network {
+        status::Network {
             groups,
             links: self.links.iter().map(link).collect(),
             paused: self.paused.clone(),

@@ -1,6 +1,6 @@
 //! The regions that host most of mainnet's validators, and the round trips between them.
 
-use crate::{Refusal, in_words};
+use crate::{Refusal, in_words, status};
 use std::{fmt, str::FromStr};
 
 /// A place where a node can be.
@@ -88,8 +88,8 @@ impl Region {
 
     /// The nodes' regions as the dashboard shows them.
     #[must_use]
-    pub fn shown(by_node: &[Self]) -> Vec<sundog_telemetry::Location> {
-        let location = |region: &Self| sundog_telemetry::Location {
+    pub fn shown(by_node: &[Self]) -> Vec<status::Location> {
+        let location = |region: &Self| status::Location {
             region: region.name().to_owned(),
             round_trips_ms: by_node.iter().map(|other| region.round_trip_ms(*other)).collect(),
         };

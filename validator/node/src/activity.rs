@@ -13,13 +13,15 @@ use std::{
 };
 use sundog_gossip::machine::message_log::MessageLog;
 use sundog_ledger::FrozenBlock;
-use sundog_queries::{
-    NodeId,
-    votes::{Milestone, Route, VoteKind},
-};
-use sundog_telemetry::{
-    BlockKey,
-    trace::{Record, VoteLog},
+use sundog_reports::{
+    queries::{
+        NodeId,
+        votes::{Milestone, Route, VoteKind},
+    },
+    telemetry::{
+        BlockKey,
+        trace::{Record, VoteLog},
+    },
 };
 use sundog_types::{
     Now, Pubkey, Slot, alpenglow,

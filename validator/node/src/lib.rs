@@ -54,6 +54,7 @@ mod replay;
 mod restart;
 mod roots;
 mod saboteur;
+mod scheduler;
 mod skips;
 mod stalls;
 mod storage;

@@ -7,8 +7,10 @@ use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
-use sundog_queries::{NodeId, failures::FailureKind};
-use sundog_telemetry::{Cause, Failure, LEADERS_AT_ONCE, Member, Note, NoteKind, State, Totals, Vote, event::Code};
+use sundog_reports::{
+    queries::{NodeId, failures::FailureKind},
+    telemetry::{Cause, Failure, LEADERS_AT_ONCE, Member, Note, NoteKind, State, Totals, Vote, event::Code},
+};
 use sundog_types::{
     Hash, Pubkey, Slot, alpenglow,
     bounded::{BoundedMap, Evict},

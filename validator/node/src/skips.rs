@@ -2,7 +2,7 @@
 
 use crate::replay::slots::Slots;
 use std::collections::VecDeque;
-use sundog_telemetry::{Cause, Hold, SKIP_WINDOW_SLOTS};
+use sundog_reports::telemetry::{Cause, Hold, SKIP_WINDOW_SLOTS};
 use sundog_types::Slot;
 
 #[derive(Default)]

@@ -19,9 +19,8 @@ use sundog_cheats::Timeline;
 use sundog_gossip::Gossip;
 use sundog_gulfstream::{SUBMISSIONS_MAX, VALID_BLOCKS, price};
 use sundog_ledger::FrozenBlock;
-use sundog_queries::queue::LeaderQueue;
+use sundog_reports::{queries::queue::LeaderQueue, telemetry::Hold};
 use sundog_runtime::Bank;
-use sundog_telemetry::Hold;
 use sundog_types::{
     Now, Pubkey, Slot,
     consensus_report::{ForksFacts, Round, TowerFacts},

@@ -1,7 +1,7 @@
 //! Accounts as text.
 
 use super::{older, tokens::Token};
-use crate::{chain::BankView, error::RpcError, idls};
+use crate::{chain::BankView, error::RpcError, idl::registry};
 use base64::{Engine, display::Base64Display, prelude::BASE64_STANDARD};
 use serde::{Serialize, Serializer, ser::SerializeStruct};
 use solana_account::{AccountSharedData, ReadableAccount};
@@ -126,7 +126,7 @@ fn parsed(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedData) ->
         spl_token_additional_data: token.map(|token| token.shown),
     };
     let Ok(mut parsed) = parse_account_data_v3(address, owner, account.data(), Some(additional)) else {
-        return idls::parse_account(bank, account);
+        return registry::parse_account(bank, account);
     };
     if bank.follows_3_1() {
         older::complete(&mut parsed, account.data());

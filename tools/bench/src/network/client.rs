@@ -7,8 +7,8 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_localnet::Interrupt;
+use sundog_reports::telemetry::NoteKind;
 use sundog_scenario::{Level, Sending, Stage};
-use sundog_telemetry::NoteKind;
 use sundog_types::{Hash, Signature, payments};
 
 /// How often the client sends, and looks for confirmations.

@@ -6,9 +6,9 @@ use std::{
     fs,
     path::{Path, PathBuf},
 };
+use sundog_client::{Client, scrape};
 use sundog_localnet::{Cluster, ClusterNode, Layout};
-use sundog_net::{client::Client, scrape};
-use sundog_platform::usage;
+use sundog_os::usage;
 use sundog_rpc::Commitment;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use serde::Serialize;
 use solana_account::AccountSharedData;
 use solana_keypair::Keypair;
 use solana_vote_interface::state::VoteStateV4;
-use sundog_platform::kernel::thread::cpu_time;
+use sundog_os::kernel::thread::cpu_time;
 use sundog_runtime::lattice::Lattice;
 use sundog_types::{Hash, Pubkey, payments::transfer, sign::Verifier};
 

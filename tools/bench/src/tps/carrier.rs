@@ -10,8 +10,8 @@ use std::{
     sync::Arc,
     time::Instant,
 };
+use sundog_client::{Client, Preflight};
 use sundog_net::{
-    client::{Client, Preflight},
     quic::{Dialer, Port, Protocol, QuicLimits},
     tls::Credentials,
     traffic::Traffic,

@@ -7,8 +7,8 @@ use super::{
 };
 use serde_json::Value;
 use std::time::{Duration, Instant};
+use sundog_client::{Client, SignatureStatus};
 use sundog_gulfstream::VALID_BLOCKS;
-use sundog_net::client::{Client, SignatureStatus};
 use sundog_types::Signature;
 
 /// Number of signatures asked about in one request (protocol/rpc.md#methods).

@@ -6,9 +6,9 @@ use std::{
     fmt,
     time::{Duration, Instant},
 };
+use sundog_client::{Client, scrape};
 use sundog_localnet::ClusterNode;
-use sundog_net::{client::Client, scrape};
-use sundog_platform::usage::memory_bytes;
+use sundog_os::usage::memory_bytes;
 use sundog_types::compact::{CompactCollect, CompactSort};
 
 const SAMPLE_EVERY: Duration = Duration::from_secs(1);

@@ -36,8 +36,8 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+use sundog_client::Client;
 use sundog_localnet::{Cluster, ClusterNode, Layout, OwnLocalnet};
-use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_storage::files;
 use sundog_terminal::{say, say_json};

@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 use std::{collections::BTreeMap, time::Duration};
-use sundog_gulfstream::DropReason;
-use sundog_localnet::ClusterNode;
-use sundog_net::{
-    client::Client,
+use sundog_client::{
+    Client,
     scrape::{self, stage_counts},
 };
-use sundog_platform::usage::{cpu_seconds, memory_bytes};
+use sundog_gulfstream::DropReason;
+use sundog_localnet::ClusterNode;
+use sundog_os::usage::{cpu_seconds, memory_bytes};
 use sundog_types::stages::{Counts, Stage, median};
 
 /// Where a transaction can be lost outside Gulf Stream: a reason, with its metric and label.

@@ -6,7 +6,7 @@ use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use std::fmt::Display;
 use std::time::{Duration, Instant};
-use sundog_net::client::{Client, Preflight};
+use sundog_client::{Client, Preflight};
 use sundog_rpc::{Commitment, error::PREFLIGHT_FAILURE};
 use sundog_types::payments::signed;
 

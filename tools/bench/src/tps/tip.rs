@@ -1,7 +1,7 @@
 //! What a sender must know of the chain: a blockhash, and the leaders.
 
 use std::net::SocketAddr;
-use sundog_net::client::{Client, LatestBlockhash};
+use sundog_client::{Client, LatestBlockhash};
 use sundog_rpc::Commitment;
 use sundog_types::{Hash, Pubkey};
 

@@ -8,12 +8,14 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use sundog_bootstrap::{entrypoints::look_up, spy::Spy};
-use sundog_config::entrypoints::Entrypoint;
 use sundog_localnet::{
     Layout,
     console::remote::{self, ConsoleSpec, Contact, GossipView},
     directory::search::USUAL_DIR,
+};
+use sundog_startup::{
+    bootstrap::{entrypoints::look_up, spy::Spy},
+    config::entrypoints::Entrypoint,
 };
 use sundog_terminal::invocation::{Invocation, meant};
 use sundog_types::lock;

@@ -3,9 +3,9 @@
 use crate::query::asked::Asked;
 use anyhow::ensure;
 use clap::Args;
+use sundog_client::host_of;
 use sundog_export::{Destination, Export, ExportError, Exported};
-use sundog_net::client::host_of;
-use sundog_platform::signals::Signals;
+use sundog_os::signals::Signals;
 use sundog_terminal::{invocation::meant, say, say_json};
 
 /// Arguments of `sundog export`.

@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 use std::path::PathBuf;
 use sundog_localnet::{Cluster, Layout};
-use sundog_queries::{
+use sundog_reports::queries::{
     features::{FeatureReport, GateState, Moment, SlotTimeChange},
     query,
 };

@@ -5,7 +5,7 @@ use anyhow::Context as _;
 use clap::Args;
 use serde_json::{Value, json};
 use sundog_localnet::nodes::Nodes;
-use sundog_queries::{
+use sundog_reports::queries::{
     Reply,
     gulfstream::{Forwards, GulfStreamReport, Totals, Window},
     query,

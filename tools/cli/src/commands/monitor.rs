@@ -4,15 +4,16 @@ use crate::query::member;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use std::{cell::OnceCell, net::SocketAddr, path::PathBuf};
+use sundog_client::{
+    Client,
+    dashboard::{Remote, Source, Stock},
+};
 use sundog_localnet::{
     Layout, console::control, ports::RPC_PORT, recording::ASK_EVERY, supervisor::interrupt::Interrupt,
 };
-use sundog_net::{
-    client::Client,
-    page::{FOREIGN_HOST, Remote, Source, Stock},
-};
+use sundog_reports::telemetry::Glance;
 use sundog_rpc::Commitment;
-use sundog_telemetry::Glance;
+use sundog_server::dashboard::FOREIGN_HOST;
 use sundog_terminal::{live, say, screen::Screen};
 
 /// How often a cluster is asked before it is printed once: rates need more than a second.

@@ -5,13 +5,15 @@ use crate::{
     query::{blocks, nodes::Target},
 };
 use clap::Args;
-use sundog_queries::{
-    entries::PohEntry,
-    forks::Standing,
-    poh::{Invalid, PohBlock},
-    text::grouped,
+use sundog_reports::{
+    queries::{
+        entries::PohEntry,
+        forks::Standing,
+        poh::{Invalid, PohBlock},
+        text::grouped,
+    },
+    telemetry::trace::{Names, counted},
 };
-use sundog_telemetry::trace::{Names, counted};
 use sundog_terminal::{
     say_json,
     screen::Screen,
@@ -195,7 +197,7 @@ fn short(hash: &str) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
-    use sundog_queries::entries::PohSlot;
+    use sundog_reports::queries::entries::PohSlot;
 
     #[test]
     fn the_entry_at_fault_is_marked_even_where_the_table_is_cut_short() {

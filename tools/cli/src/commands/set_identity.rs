@@ -7,12 +7,12 @@ use std::{
     io::{self, IsTerminal as _, Read as _},
     path::{Path, PathBuf},
 };
+use sundog_client::admin::{AdminClient, Scope, SecretKey, SetIdentity};
 use sundog_localnet::{
     Cluster, Layout,
     console::control::{self, Request},
     events::node_down,
 };
-use sundog_net::admin::{AdminClient, Scope, SecretKey, SetIdentity};
 use sundog_storage::{files, keypair};
 use sundog_terminal::{invocation::meant, progress};
 

@@ -3,7 +3,7 @@
 use crate::query::votes::{Names, View, running, stopped};
 use clap::Args;
 use std::fmt::Write as _;
-use sundog_platform::clock::unix_ms;
+use sundog_os::clock::unix_ms;
 use sundog_terminal::{
     screen::{Room, folded},
     table::{Column, Table},

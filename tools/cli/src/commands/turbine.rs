@@ -8,14 +8,16 @@ use clap::Args;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_localnet::nodes::Nodes;
-use sundog_queries::{
-    Unanswered,
-    poh::Invalid,
-    query,
-    shreds::{Arrival, ArrivalPath, ShredKind},
-    text::grouped,
+use sundog_reports::{
+    queries::{
+        Unanswered,
+        poh::Invalid,
+        query,
+        shreds::{Arrival, ArrivalPath, ShredKind},
+        text::grouped,
+    },
+    telemetry::trace::counted,
 };
-use sundog_telemetry::trace::counted;
 use sundog_terminal::{
     say_json,
     screen::Screen,

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, bail};
 use sundog_localnet::nodes::Nodes;
-use sundog_queries::{
+use sundog_reports::queries::{
     Unanswered,
     poh::{self, PohBlock},
     query,

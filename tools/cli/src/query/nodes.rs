@@ -5,7 +5,7 @@ use anyhow::bail;
 use clap::Args;
 use std::path::PathBuf;
 use sundog_localnet::{Layout, nodes::Nodes};
-use sundog_queries::{Silence, Unanswered};
+use sundog_reports::queries::{Silence, Unanswered};
 use sundog_terminal::tell;
 use sundog_types::quote::printable;
 

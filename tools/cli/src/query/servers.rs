@@ -3,12 +3,9 @@
 use anyhow::{Context as _, anyhow};
 use serde_json::json;
 use solana_rpc_client_types::response::RpcContactInfo;
+use sundog_client::{Client, RequestError, dashboard::Remote};
 use sundog_localnet::nodes::{Nodes, Server, why_silent};
-use sundog_net::{
-    client::{Client, RequestError},
-    page::Remote,
-};
-use sundog_queries::{Silence, Source as _};
+use sundog_reports::queries::{Silence, Source as _};
 use sundog_rpc::error::METHOD_NOT_FOUND;
 
 /// The most nodes that are asked: as many as a localnet has.
@@ -101,7 +98,7 @@ fn neighbors(nodes: &[RpcContactInfo], identity: &str) -> Vec<u16> {
 }
 
 fn host_of(url: &str) -> &str {
-    let authority = sundog_net::client::host_of(url);
+    let authority = sundog_client::host_of(url);
     authority
         .rsplit_once(':')
         .filter(|(_, port)| port.parse::<u16>().is_ok())

@@ -3,9 +3,9 @@
 //! After time travel, the user may have either numbering at hand: the ledger's from a log, or RPC's from anywhere else.
 
 use std::sync::Arc;
+use sundog_client::{Client, RequestError};
 use sundog_ledger::Ledger;
-use sundog_net::client::{Client, RequestError};
-use sundog_queries::Numbering;
+use sundog_reports::queries::Numbering;
 use sundog_rpc::Commitment;
 use sundog_runtime::RootedAccounts;
 use sundog_terminal::tell;
@@ -42,7 +42,7 @@ impl SlotReader {
             tip = slot;
         }
         Ok(Self {
-            numbering: sundog_net::page::numbering_of(&timeline),
+            numbering: sundog_client::dashboard::numbering_of(&timeline),
             tip,
         })
     }

@@ -6,7 +6,7 @@ use solana_account::Account;
 use solana_instruction::error::InstructionError;
 use solana_transaction_error::TransactionError;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_idl::stock;
+use sundog_rpc::idl::stock;
 use sundog_runtime::bank::retained::{Invocation, Recording, Replayer, Trace};
 use sundog_types::{Pubkey, executed::ReturnData};
 

@@ -18,7 +18,7 @@ use indexmap::IndexMap;
 use programs::Programs;
 use report::{Cause, Comparison, Difference, Location, Units, Values};
 use std::collections::BTreeSet;
-use sundog_queries::{
+use sundog_reports::queries::{
     Reply, Source,
     executions::{self, ExecutionKind, Executions},
 };
@@ -325,7 +325,7 @@ impl Comparer {
 mod tests {
     use super::*;
     use serde_json::{Value, json};
-    use sundog_queries::{NodeId, Silence, Unanswered};
+    use sundog_reports::queries::{NodeId, Silence, Unanswered};
 
     /// A node that has evicted every recording.
     struct Forgetful;

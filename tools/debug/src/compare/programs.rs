@@ -3,7 +3,7 @@
 use super::{execution::Execution, report::Program};
 use crate::{Workspace, elf, fields::Idls, project_files, traced::stock_name};
 use std::{collections::BTreeMap, path::PathBuf};
-use sundog_idl::stock;
+use sundog_rpc::idl::stock;
 use sundog_runtime::{Rules, bank::retained::Invocation, genesis::check_program};
 use sundog_types::Pubkey;
 

@@ -33,7 +33,7 @@ use std::{
     rc::Rc,
     sync::{Mutex, PoisonError},
 };
-use sundog_queries::{Reply, Source, Unanswered, executions::Executions, query};
+use sundog_reports::queries::{Reply, Source, Unanswered, executions::Executions, query};
 use sundog_runtime::bank::retained::{Kind, LANDED_MAX, SIMULATED_MAX};
 use sundog_types::Pubkey;
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use std::cell::Cell;
-use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered};
+use sundog_reports::queries::{NodeId, Reply, Silence, Source, Unanswered};
 
 /// How often a request is sent. A node that is too slow has used up the whole timeout, so there is no pause.
 pub(super) const ATTEMPTS: usize = 3;

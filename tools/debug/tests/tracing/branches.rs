@@ -8,7 +8,7 @@ use sundog_debug::{
     Workspace,
     coverage::{BranchShare, Collector, Coverage, FileCoverage, Survey},
 };
-use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered};
+use sundog_reports::queries::{NodeId, Reply, Silence, Source, Unanswered};
 
 const SHOP: &[u8] = include_bytes!("../shop/shop.so");
 const SHOP_SOURCE: &str = include_str!("../shop/shop.rs");

@@ -12,7 +12,7 @@ use std::{
 };
 use sundog_debug::{Report, Workspace, report::Place};
 use sundog_ledger::MemoryStore;
-use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered};
+use sundog_reports::queries::{NodeId, Reply, Silence, Source, Unanswered};
 use sundog_runtime::{
     Bank, RootedAccounts, Rules,
     bank::retained,

@@ -10,7 +10,7 @@ use sundog_debug::{
         report::{Cause, Comparison},
     },
 };
-use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered, query};
+use sundog_reports::queries::{NodeId, Reply, Silence, Source, Unanswered, query};
 use sundog_runtime::{
     bank::retained::{self, Replayer},
     genesis::code_address,

@@ -6,7 +6,7 @@ use sundog_debug::{
     Workspace,
     coverage::{Collector, Coverage},
 };
-use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered};
+use sundog_reports::queries::{NodeId, Reply, Silence, Source, Unanswered};
 use sundog_runtime::bank::retained;
 
 struct Node<'a> {

@@ -31,7 +31,7 @@ use dispatch::ParsedRequest;
 use hyper::body::Body as _;
 use relay::Relay;
 use std::{sync::Arc, time::Duration};
-use sundog_net::connection_limit::ConnectionPermit;
+use sundog_server::connection_limit::ConnectionPermit;
 use tokio::sync::watch;
 
 /// How long a request body may take to arrive.

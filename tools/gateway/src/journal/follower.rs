@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
-use sundog_net::client::SignatureStatus;
+use sundog_client::SignatureStatus;
 
 /// How many blocks a transaction in flight gets to land before the chain ends or is reset.
 const SETTLE_BLOCKS: u64 = 20;

@@ -18,7 +18,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
-use sundog_net::client::Preflight;
+use sundog_client::Preflight;
 use sundog_types::{Hash, Pubkey, lock, transaction::encode_transaction};
 
 /// Bids that wait for a block. One block without a bid lets a cheap transaction in, so every leader must hold enough of

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use solana_message::VersionedMessage;
 use solana_sdk_ids::{bpf_loader_upgradeable, stake, system_program, vote};
 use std::sync::Arc;
-use sundog_net::client::WithContext;
+use sundog_client::WithContext;
 use sundog_rpc::Commitment;
 use sundog_types::Pubkey;
 

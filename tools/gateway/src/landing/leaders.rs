@@ -2,7 +2,7 @@
 
 use crate::{Commitment, pool::Pool};
 use std::sync::atomic::{AtomicBool, Ordering};
-use sundog_net::client::Client;
+use sundog_client::Client;
 
 /// How many slots a fault command may take to reach the nodes.
 pub(super) const ORDER_SLOTS: u64 = 6;

@@ -11,8 +11,8 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
 use solana_transaction::Transaction;
+use sundog_client::Client;
 use sundog_faults::DiversionStep::{Cancel, Lose};
-use sundog_net::client::Client;
 use sundog_runtime::bank::bundle::TIP_ACCOUNTS;
 use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
 

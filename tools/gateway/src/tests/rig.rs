@@ -14,8 +14,9 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
+use sundog_client::Client;
 use sundog_faults::{Diversion, DiversionStep};
-use sundog_net::{capped::Capped, client::Client};
+use sundog_server::capped::Capped;
 use sundog_types::{Hash, lock};
 use tokio::{net::TcpListener, runtime::Runtime};
 
@@ -217,7 +218,7 @@ impl Rig {
             });
             let (address, listener) = bind(&runtime);
             let capped = Capped::new(listener, 64, Duration::from_secs(60), Arc::default());
-            runtime.spawn(sundog_net::http_server::serve(capped, move |_, _| router.clone()));
+            runtime.spawn(sundog_server::http_server::serve(capped, move |_, _| router.clone()));
             nodes.push(Node {
                 identity: identity(number),
                 rpc: format!("http://{address}"),

@@ -16,7 +16,7 @@ use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use relay::SocketRelay;
 use std::sync::Arc;
-use sundog_net::connection_limit::ConnectionPermit;
+use sundog_server::connection_limit::ConnectionPermit;
 use tokio::{
     io::{AsyncWrite, Join, ReadHalf},
     net::TcpStream,

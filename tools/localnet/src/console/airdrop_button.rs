@@ -4,7 +4,7 @@ use crate::{Cluster, transfer};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Deserialize;
 use std::time::Duration;
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_types::Pubkey;
 
 /// How long an airdrop may take to be confirmed. The dashboard waits for 70 seconds.

@@ -15,12 +15,12 @@ use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::Duration,
 };
-use sundog_faults::{Act, Diversion, FaultCommand, LinkOrder, Order};
-use sundog_net::{
+use sundog_client::{
     admin::SetIdentity,
-    page::{Outcome, Remote},
+    dashboard::{Outcome, Remote},
 };
-use sundog_platform::kernel::process;
+use sundog_faults::{Act, Diversion, FaultCommand, LinkOrder, Order};
+use sundog_os::kernel::process;
 
 /// Maximum length of a request line: ours have at most a path and some settings, so a longer one comes from another program.
 const LINE_BYTES_MAX: u64 = 64 << 10;

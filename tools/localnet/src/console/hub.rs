@@ -21,13 +21,16 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
-use sundog_net::page::{Control, Lookup, Outcome, Remote, Site, Source, Stock};
-use sundog_platform::{
+use sundog_client::dashboard::{Outcome, Remote, Source, Stock};
+use sundog_os::{
     clock::unix_ms,
     usage::{Gauge, load_average},
 };
-use sundog_queries::{Answer, Facts as _, NodeId, Numbering, Question, Unanswered, pages::Abilities, subject::Subject};
-use sundog_telemetry::{About, Batch, Cause, Hold, Journal, Member, Note, NoteKind, OverloadWatch, State};
+use sundog_reports::{
+    queries::{Answer, Facts as _, NodeId, Numbering, Question, Unanswered, pages::Abilities, subject::Subject},
+    telemetry::{About, Batch, Cause, Hold, Journal, Member, Note, NoteKind, OverloadWatch, State},
+};
+use sundog_server::dashboard::{Control, Lookup, Site};
 use sundog_terminal::invocation::Invocation;
 use sundog_types::{Pubkey, lock};
 
@@ -416,11 +419,11 @@ impl Site for Hub {
         best.map(|(_, (_, numbering))| numbering.clone()).unwrap_or_default()
     }
 
-    fn ask(&self, question: Question) -> Result<sundog_queries::Gathered, Unanswered> {
+    fn ask(&self, question: Question) -> Result<sundog_reports::queries::Gathered, Unanswered> {
         self.relay.ask(&self.nodes(), question)
     }
 
-    fn explore(&self, lookup: &Lookup) -> Result<sundog_queries::Gathered, Unanswered> {
+    fn explore(&self, lookup: &Lookup) -> Result<sundog_reports::queries::Gathered, Unanswered> {
         if lookup.subject == Subject::Abilities {
             let command = self
                 .called

@@ -7,7 +7,7 @@ use crate::{
 };
 use std::{fmt::Display, time::Duration};
 use sundog_faults::{Act, Fault, FaultCommand, Network, NodeFault, Order, Span, Timers};
-use sundog_platform::clock::unix_ms;
+use sundog_os::clock::unix_ms;
 
 /// Whether only the owner of a node's process or files can carry out a verb.
 pub fn needs_processes(verb: &FaultCommand) -> bool {

@@ -6,13 +6,13 @@ use std::{
     sync::Mutex,
     time::{Duration, Instant},
 };
-use sundog_net::page::{Lookup, WorkspaceIdls};
-use sundog_queries::{
+use sundog_reports::queries::{
     Answer, Gathered, NodeId, Question, Reply, Source as _, Unanswered,
     decodable::{self, Part},
     query::amend,
     subject::Subject,
 };
+use sundog_server::dashboard::{Lookup, WorkspaceIdls};
 use sundog_types::{RpcSlot, lock};
 
 /// How long IDLs are used before they are read again, since a build rewrites them.

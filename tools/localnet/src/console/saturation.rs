@@ -7,7 +7,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     fmt,
 };
-use sundog_telemetry::{Cause, Hold, Note, NoteKind, State};
+use sundog_reports::telemetry::{Cause, Hold, Note, NoteKind, State};
 
 /// The slot time is measured over at least this long.
 const WINDOW_MS: u64 = 8_000;
@@ -189,8 +189,8 @@ impl SaturationWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_queries::NodeId;
-    use sundog_telemetry::{BlockKey, Usage};
+    use sundog_reports::{queries::NodeId, telemetry::BlockKey};
+    use sundog_types::usage::Usage;
 
     /// Ten nodes on two CPUs, which should have 400 ms slots.
     fn watched(slot_ms: u64, slots: u64, cpu_percent: f32, transactions: u64) -> SaturationWatch {

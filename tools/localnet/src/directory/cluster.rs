@@ -6,7 +6,8 @@ use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, io::ErrorKind, path::Path};
 use sundog_faults::{Network, Region};
-use sundog_net::{bound::Bound, http::SUPERVISOR_PATH};
+use sundog_net::bound::Bound;
+use sundog_server::http::SUPERVISOR_PATH;
 
 /// A node of a localnet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

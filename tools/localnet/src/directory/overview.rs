@@ -2,8 +2,8 @@
 
 use crate::genesis::plan::Plan;
 use serde::{Deserialize, Serialize};
-use sundog_net::node_report::ChainReport;
-use sundog_queries::text::grouped;
+use sundog_client::node_report::ChainReport;
+use sundog_reports::queries::text::grouped;
 
 /// What each node of a new localnet keeps by default: two days of idle blocks, in under 2 GB of a laptop's disk.
 pub(crate) const LEDGER_MIB: u32 = 4_096;

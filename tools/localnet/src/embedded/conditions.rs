@@ -14,9 +14,9 @@ use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::{Duration, Instant},
 };
+use sundog_client::Client;
 use sundog_faults::Diversion;
 use sundog_gateway::{Control, Listeners, Node, Output, plan::Plan, server::Gateway};
-use sundog_net::client::Client;
 
 /// How long an added node may take to catch up on a busy machine.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(180);

@@ -3,10 +3,10 @@
 use crate::{Cluster, clock_shift, directory::hosts::ConsoleInfo, nodes::none_awake};
 use anyhow::Context as _;
 use std::collections::BTreeMap;
-use sundog_net::{client::Client, scrape};
-use sundog_platform::clock::unix_ms;
+use sundog_client::{Client, scrape};
+use sundog_os::clock::unix_ms;
+use sundog_reports::telemetry::{Note, NoteKind};
 use sundog_rpc::Commitment;
-use sundog_telemetry::{Note, NoteKind};
 
 pub(super) struct History {
     /// The newest slot that a node had processed.

@@ -15,7 +15,7 @@ use std::{
     process::{Child, Command, Stdio},
     time::Duration,
 };
-use sundog_platform::kernel::{
+use sundog_os::kernel::{
     parent::{self, Watchdog},
     process::{Signal, signal},
 };

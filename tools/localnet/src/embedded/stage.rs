@@ -16,16 +16,12 @@ use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
+use sundog_client::{Client, Preflight, RequestError, SignatureStatus, dashboard::Remote, scrape};
 use sundog_faults::{FaultCommand, Refusal, notation::listed, refuse};
-use sundog_net::{
-    client::{Client, Preflight, RequestError, SignatureStatus},
-    page::Remote,
-    scrape,
-};
+use sundog_reports::telemetry::{Batch, Member, Recording};
 use sundog_rpc::Commitment;
 use sundog_scenario::{Broken, CommandEvent, Level, Life, Scenario, Sending, Stage};
 use sundog_storage::files;
-use sundog_telemetry::{Batch, Member, Recording};
 use sundog_types::{Hash, Pubkey, Signature};
 
 /// The most signatures in a call of `getSignatureStatuses`. Each call is timed on its own.

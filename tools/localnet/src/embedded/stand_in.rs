@@ -21,8 +21,8 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use sundog_net::client::Client;
-use sundog_platform::signals::BlockingSignals;
+use sundog_client::Client;
+use sundog_os::signals::BlockingSignals;
 use sundog_terminal::{say, tell};
 
 /// The programs that Sundog stands in for.
@@ -78,7 +78,7 @@ impl Request {
     /// Sends it, and passes on the replies until `is_done` returns true or the runner hangs up.
     fn send(&self, mut is_done: impl FnMut(&Reply) -> bool) -> anyhow::Result<()> {
         // The signal that makes nodes reopen their logs may be sent to every `sundog` process.
-        sundog_platform::signals::ReopenSignal::listen()?;
+        sundog_os::signals::ReopenSignal::listen()?;
         let mut signals = BlockingSignals::listen()?;
         let stream = UnixStream::connect(env::var_os(SOCKET).unwrap_or_default());
         let mut stream = stream.context("the `sundog test` that provides this command has ended")?;

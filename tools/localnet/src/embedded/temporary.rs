@@ -7,8 +7,8 @@ use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
-use sundog_net::client::Client;
-use sundog_platform::kernel::parent::{self, Watchdog};
+use sundog_client::Client;
+use sundog_os::kernel::parent::{self, Watchdog};
 use sundog_storage::files;
 
 /// How long it may take to start: on a busy machine, processes wait for their turn.

@@ -78,7 +78,7 @@ pub fn serve(routes: &str) -> anyhow::Result<()> {
     let routes: Vec<(SocketAddr, u16)> =
         serde_json::from_str(routes).context("only `sundog test` runs this command")?;
     // The signal that makes nodes reopen their logs may be sent to every `sundog` process.
-    sundog_platform::signals::ReopenSignal::listen()?;
+    sundog_os::signals::ReopenSignal::listen()?;
 
     let bound = routes
         .into_iter()

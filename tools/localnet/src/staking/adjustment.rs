@@ -28,7 +28,7 @@ use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
 };
-use sundog_net::client::{Client, Health, Preflight, RequestError};
+use sundog_client::{Client, Health, Preflight, RequestError};
 use sundog_rpc::Commitment;
 use sundog_types::{LAMPORTS_PER_SOL, Slot};
 

@@ -3,7 +3,7 @@
 use super::Registration;
 use crate::genesis::outside_stake;
 use std::{fmt, time::Duration};
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_rpc::Commitment;
 use sundog_runtime::GenesisConfig;
 

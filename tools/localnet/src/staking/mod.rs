@@ -26,8 +26,8 @@ use crate::{
 use anyhow::{Context as _, ensure};
 use forecast::Forecast;
 use std::time::{Duration, Instant};
+use sundog_client::Client;
 use sundog_faults::Region;
-use sundog_net::client::Client;
 use sundog_storage::files;
 use sundog_terminal::{invocation::Invocation, progress, say};
 use sundog_types::Sol;

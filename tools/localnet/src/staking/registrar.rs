@@ -6,7 +6,7 @@ use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use sundog_net::client::{Client, Preflight};
+use sundog_client::{Client, Preflight};
 use sundog_rpc::Commitment;
 use sundog_storage::files;
 use sundog_types::LAMPORTS_PER_SOL;

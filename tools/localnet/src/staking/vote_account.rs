@@ -8,7 +8,7 @@ use solana_vote_interface::{
     instruction::{self as vote, CreateVoteAccountConfig},
     state::{VoteAuthorize, VoteInit, VoteStateV4, VoterWithBLSArgs},
 };
-use sundog_net::client::{Client, RequestError};
+use sundog_client::{Client, RequestError};
 
 /// A vote account gets at most one in this many of the faucet's lamports for Alpenglow's admission tickets.
 const FAUCET_SHARE: u64 = 100;

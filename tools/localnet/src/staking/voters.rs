@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::json;
 use solana_address::Address;
 use solana_signer::Signer as _;
-use sundog_net::client::{Client, RequestError};
+use sundog_client::{Client, RequestError};
 use sundog_types::LAMPORTS_PER_SOL;
 
 /// Validators that do not vote may get up to one part for this many that do, which is a fifth of all stake.

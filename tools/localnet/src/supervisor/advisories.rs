@@ -11,8 +11,8 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_cheats::detached;
-use sundog_net::client::{Client, VoteAccount, VoteAccounts};
-use sundog_platform::clock::unix_ms;
+use sundog_client::{Client, VoteAccount, VoteAccounts};
+use sundog_os::clock::unix_ms;
 use sundog_rpc::Commitment;
 use sundog_types::{LAMPORTS_PER_SOL, Pubkey};
 

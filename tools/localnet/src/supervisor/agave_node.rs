@@ -10,7 +10,7 @@ use std::{
     process::Command,
     time::Duration,
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_runtime::{Rules, genesis::MAX_GENESIS_BYTES};
 
 /// How long a node may take to answer.

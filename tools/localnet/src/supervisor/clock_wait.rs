@@ -7,8 +7,8 @@ use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use std::time::{Duration, Instant};
 use sundog_cheats::clock::{LEDGER_CLOCK, Offset};
-use sundog_net::client::Client;
-use sundog_platform::clock::unix_ms;
+use sundog_client::Client;
+use sundog_os::clock::unix_ms;
 use sundog_rpc::Commitment;
 
 /// The lag of a running chain's clock, apart from the age of its confirmed block.

@@ -5,7 +5,7 @@ use crate::{
     events::{self, Code, Problem},
 };
 use std::fs;
-use sundog_platform::usage::disk_space;
+use sundog_os::usage::disk_space;
 
 /// The space that is left to the user's other programs, and to the nodes' last writes.
 const RESERVE_BYTES_MAX: u64 = 1 << 30;

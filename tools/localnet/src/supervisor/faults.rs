@@ -4,8 +4,8 @@ use super::{processes::Processes, registry::Registry};
 use crate::events::{Code, Problem};
 use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
+use sundog_client::{Client, scrape};
 use sundog_faults::{Diversion, Endpoint, Fault, LinkOrder, Network};
-use sundog_net::{client::Client, scrape};
 
 /// How long a node may take to apply new rules.
 const FOLLOW_WAIT: Duration = Duration::from_secs(10);

@@ -42,7 +42,7 @@ impl Frontend {
     pub(crate) fn serve_dashboard(&self, run: &RunSpec) -> anyhow::Result<String> {
         let listener = run.ports.dashboard()?;
         let url = format!("http://{}", reached(listener.local_addr()?));
-        sundog_net::page::serve(listener, Arc::<Hub>::clone(&self.hub))?;
+        sundog_server::dashboard::serve(listener, Arc::<Hub>::clone(&self.hub))?;
         control::record_page(&run.layout, &url)?;
         Ok(url)
     }

@@ -13,7 +13,7 @@ use crate::{
 use anyhow::ensure;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use sundog_net::admin::{AdminClient, Scope, SecretKey, SetIdentity};
+use sundog_client::admin::{AdminClient, Scope, SecretKey, SetIdentity};
 use sundog_storage::files;
 
 /// Undoes unfinished failovers if the localnet could not start without their stake. No node may be running.

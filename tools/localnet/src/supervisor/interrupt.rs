@@ -4,7 +4,7 @@ use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
-use sundog_platform::signals::{BlockingSignals, ReopenSignal};
+use sundog_os::signals::{BlockingSignals, ReopenSignal};
 use sundog_terminal::tell;
 
 /// The exit code that a shell reports for a program ended by Ctrl-C.

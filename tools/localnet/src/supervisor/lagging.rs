@@ -8,9 +8,9 @@ use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
+use sundog_reports::telemetry::{Cause, State};
 use sundog_rpc::Commitment;
-use sundog_telemetry::{Cause, State};
 use sundog_types::Slot;
 
 /// How long a start or restore waits for these nodes. They are meant to be behind, so they must not make it fail.

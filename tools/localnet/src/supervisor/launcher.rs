@@ -24,7 +24,7 @@ use std::{
     time::SystemTime,
 };
 use sundog_net::bound::Bound;
-use sundog_platform::{kernel::priority, systemd};
+use sundog_os::{kernel::priority, systemd};
 use sundog_storage::files;
 use sundog_types::Hash;
 

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use sundog_faults::hard_fork::StoppedNode;
-use sundog_queries::Numbering;
+use sundog_reports::queries::Numbering;
 use sundog_types::{HardForks, Hash, Pubkey, Slot};
 
 /// Reads the ledgers of stopped nodes. That takes the node's own code, which this crate does not know.

@@ -16,8 +16,8 @@ use crate::{
 use anyhow::{Context as _, bail, ensure};
 use solana_keypair::Keypair;
 use std::time::{Duration, Instant};
+use sundog_client::admin::SetIdentity;
 use sundog_faults::{Fault, Region};
-use sundog_net::admin::SetIdentity;
 use sundog_storage::{files, store::FjallStore};
 
 /// How long a node may take to bind its sockets: opening a large ledger takes seconds, and fetching one minutes.

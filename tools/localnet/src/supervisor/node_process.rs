@@ -10,7 +10,7 @@ use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
-use sundog_platform::kernel::{
+use sundog_os::kernel::{
     parent::{self, Watchdog},
     process::{self, Signal},
 };

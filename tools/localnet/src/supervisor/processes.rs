@@ -11,7 +11,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Instant,
 };
-use sundog_platform::kernel::process::Signal;
+use sundog_os::kernel::process::Signal;
 
 /// Each change is also recorded in the [`Registry`]. Every collection has at most one entry for a node.
 #[derive(Default)]

@@ -17,8 +17,8 @@ use crate::{
 };
 use anyhow::ensure;
 use std::time::{Duration, Instant};
-use sundog_net::client::Client;
-use sundog_platform::kernel::process::{self, Signal};
+use sundog_client::Client;
+use sundog_os::kernel::process::{self, Signal};
 use sundog_rpc::Commitment;
 
 /// How long a restored cluster may take to confirm a new block, and how often it is asked.

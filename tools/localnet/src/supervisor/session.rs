@@ -41,9 +41,9 @@ use std::{
     },
     time::Duration,
 };
+use sundog_client::dashboard::Source;
 use sundog_debug::coverage::Collector;
-use sundog_net::page::Source;
-use sundog_platform::systemd::{self, Notification};
+use sundog_os::systemd::{self, Notification};
 use sundog_storage::files;
 use sundog_terminal::{live, tell};
 

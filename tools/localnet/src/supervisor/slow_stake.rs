@@ -2,7 +2,7 @@
 
 use solana_stake_interface::state::Delegation;
 use std::collections::BTreeMap;
-use sundog_net::client::VoteAccounts;
+use sundog_client::VoteAccounts;
 use sundog_types::LAMPORTS_PER_SOL;
 
 /// The share of the active stake that can warm up in an epoch. As much can cool down.

@@ -6,7 +6,7 @@ use crate::{
     flags::Persona,
 };
 use std::time::{Duration, Instant};
-use sundog_net::client::Client;
+use sundog_client::Client;
 
 /// The supervisor takes no commands while it waits for a node.
 const TIMEOUT: Duration = Duration::from_secs(2);

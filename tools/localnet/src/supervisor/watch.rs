@@ -10,7 +10,7 @@ use crate::{
 };
 use solana_signer::Signer as _;
 use std::time::{Duration, Instant};
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_rpc::Commitment;
 use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::files;

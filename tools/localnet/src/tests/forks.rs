@@ -14,7 +14,7 @@ use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
 };
-use sundog_net::fork::{Fetched, Lookup, Rule, Upstream as _};
+use sundog_client::fork::{Fetched, Lookup, Rule, Upstream as _};
 use sundog_rpc::fork::{Scan, Selection};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::lock;

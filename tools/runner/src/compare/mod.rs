@@ -22,7 +22,7 @@ use sundog_debug::{
     coverage::Collector,
 };
 use sundog_localnet::Interrupt;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, say, say_json, tell};
 use sundog_types::{Pubkey, lock};

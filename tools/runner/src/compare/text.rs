@@ -1,7 +1,7 @@
 //! The report for a terminal.
 
 use super::words::{CAUSES_SHOWN, Findings, changes, example};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::{
     table::{Column, Table},
     text::wrapped,

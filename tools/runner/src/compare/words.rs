@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use sundog_debug::compare::report::{Cause, Comparison, Difference, Units, Values};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 
 /// The causes that a report lists. The JSON has them all.
 pub(crate) const CAUSES_SHOWN: usize = 20;

@@ -3,7 +3,7 @@
 use crate::{app::Ending, report::without_controls};
 use serde_json::{Value, json};
 use sundog_debug::coverage::{BranchShare, Coverage, Share};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::table::{Column, Table};
 
 /// The stretches of a file that its row names. The page has them all.

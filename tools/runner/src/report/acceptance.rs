@@ -8,7 +8,7 @@ use super::{
     place::{Place, is_caller_gone},
 };
 use std::collections::BTreeSet;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::say;
 
 /// Accepts a check's verdict if an entry covers it, and returns whether one does.

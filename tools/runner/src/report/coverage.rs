@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt};
 use sundog_gateway::journal::Event;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 
 /// A line of the product, and a method that it calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

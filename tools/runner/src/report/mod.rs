@@ -24,7 +24,7 @@ use std::{
     time::Instant,
 };
 use sundog_gateway::journal::Record;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_storage::files;
 use sundog_terminal::text::escape_xml;
 use sundog_types::quote::printable_lines;

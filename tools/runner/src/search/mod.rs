@@ -50,7 +50,7 @@ use sundog_gateway::{
     Profile,
     origin::{Role, names_test},
 };
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::say;
 
 /// The default budget is this many calm runs, and at least [`BUDGET_MIN`].

@@ -2,8 +2,11 @@
 
 use super::Run;
 use crate::{Broken, Life};
-use sundog_queries::NodeId;
-use sundog_telemetry::{Batch, Cause, Condition, Network, Note, NoteKind, event::Code};
+use sundog_faults::status::Network;
+use sundog_reports::{
+    queries::NodeId,
+    telemetry::{Batch, Cause, Condition, Note, NoteKind, event::Code},
+};
 
 impl Run<'_> {
     /// Takes the stage's notes. The faults come from the run itself, because not every stage notes them.

@@ -4,7 +4,7 @@ use super::{PATIENCE_SLOTS, Run};
 use crate::{Broken, NO_HALT, Period, Rule, Verdict, check::SLOTS_MAX, measures::Gauge};
 use std::time::Duration;
 use sundog_faults::{Act, FaultCommand, Timers};
-use sundog_telemetry::{Batch, Cause};
+use sundog_reports::telemetry::{Batch, Cause};
 
 /// A halt that is expected or certain is reported after so many slots without a confirmed block.
 const STALL_SLOTS: u64 = 64;

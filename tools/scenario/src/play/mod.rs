@@ -18,7 +18,7 @@ use crate::{
 };
 use std::{collections::BTreeSet, time::Duration};
 use sundog_faults::{Act, Fault, FaultCommand, Network, Refusal, Timers};
-use sundog_telemetry::{
+use sundog_reports::telemetry::{
     Glance,
     event::{Code, Event},
 };

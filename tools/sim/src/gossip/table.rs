@@ -2,7 +2,7 @@
 
 use super::Row;
 use crate::page::{Column, TableMarkers, percent};
-use sundog_queries::text::grouped;
+use sundog_reports::queries::text::grouped;
 
 /// Where the table goes in a document.
 pub const MARKERS: TableMarkers = TableMarkers {

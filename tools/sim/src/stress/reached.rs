@@ -3,7 +3,7 @@
 use crate::{Host, World};
 use std::collections::BTreeMap;
 use sundog_node::View;
-use sundog_telemetry::Cause;
+use sundog_reports::telemetry::Cause;
 
 type Probe = fn(&Host, &View) -> bool;
 

@@ -4,9 +4,12 @@ use super::{chain::CastVote, chain::Chain, host::Host, plan::ByzantineBehavior, 
 use crate::{cuts::Cuts, tree::BlockId};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
+use sundog_faults::status::Network;
 use sundog_node::VoteObserver;
-use sundog_queries::NodeId;
-use sundog_telemetry::{Journal, LEADERS_AT_ONCE, Member, Network, NoteKind, State, Totals, Vote, event::Event};
+use sundog_reports::{
+    queries::NodeId,
+    telemetry::{Journal, LEADERS_AT_ONCE, Member, NoteKind, State, Totals, Vote, event::Event},
+};
 use sundog_tower::Effect;
 use sundog_types::{Now, Slot};
 
@@ -159,7 +162,7 @@ impl JournalWriter {
     }
 
     /// All notes of the run, ending with the `broken` rule if there is one.
-    pub(super) fn end(self, now: Now, broken: Option<String>) -> sundog_telemetry::Batch {
+    pub(super) fn end(self, now: Now, broken: Option<String>) -> sundog_reports::telemetry::Batch {
         crate::journal::end(self.journal, now.unix_ms, broken)
     }
 

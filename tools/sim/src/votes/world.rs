@@ -116,7 +116,7 @@ pub(crate) fn play_for_cause(scenario: &Scenario) -> (VotesOutcome, Coverage, Op
 
 /// Plays a scenario, and records it for the dashboard.
 #[must_use]
-pub fn play_with_journal(scenario: &Scenario) -> (VotesOutcome, sundog_telemetry::Batch) {
+pub fn play_with_journal(scenario: &Scenario) -> (VotesOutcome, sundog_reports::telemetry::Batch) {
     let mut world = VotesWorld::of(scenario);
     world.journal_writer = Some(JournalWriter::new(
         scenario.sim.seed,

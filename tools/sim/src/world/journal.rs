@@ -3,9 +3,9 @@
 use super::{config::UNIX_START_MS, config::WorldConfig, host::Host, marks::Marks};
 use crate::cuts::Cuts;
 use solana_signer::Signer as _;
-use sundog_faults::Region;
+use sundog_faults::{Region, status::Location};
 use sundog_node::{Effect, Observer};
-use sundog_telemetry::{Journal, Location, Member};
+use sundog_reports::telemetry::{Journal, Member};
 use sundog_types::Now;
 
 /// The recording of one run.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use sundog_gulfstream::Mark;
-use sundog_telemetry::{Failure, Failures};
+use sundog_reports::telemetry::{Failure, Failures};
 use sundog_types::Signature;
 
 /// The most steps kept for all nodes together, about 16 MB. The oldest are evicted first.

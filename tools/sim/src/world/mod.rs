@@ -371,9 +371,9 @@ impl World {
     }
 
     /// Stops recording, and returns the notes since [`Self::start_journal`]. They end with the `broken` rule, if any.
-    pub fn end_journal(&mut self, broken: Option<String>) -> sundog_telemetry::Batch {
+    pub fn end_journal(&mut self, broken: Option<String>) -> sundog_reports::telemetry::Batch {
         let Some(writer) = self.journal_writer.take() else {
-            return sundog_telemetry::Batch::default();
+            return sundog_reports::telemetry::Batch::default();
         };
         crate::journal::end(writer.journal, self.engine.now().unix_ms, broken)
     }

@@ -11,8 +11,8 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_faults::{Act, FaultCommand, Refusal, refuse};
 use sundog_node::View;
+use sundog_reports::telemetry::{Batch, Failure};
 use sundog_scenario::{Broken, Level, Life, NO_TWO_ROOTS, Period, Report, Scenario, Sending, Stage};
-use sundog_telemetry::{Batch, Failure};
 use sundog_types::{
     Hash, Pubkey, Signature, Slot,
     alpenglow::Scheme,

@@ -2,7 +2,7 @@
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use serde_json::{Value, json};
-use sundog_telemetry::Glance;
+use sundog_reports::telemetry::Glance;
 
 /// The state of the live view.
 #[derive(Default)]

@@ -9,7 +9,7 @@ use ratatui::{
     style::{Color, Style, Stylize as _},
     text::Line,
 };
-use sundog_telemetry::{Cause, Condition, Diagnosis, Glance, State};
+use sundog_reports::telemetry::{Cause, Condition, Diagnosis, Glance, State};
 use sundog_types::quote::printable;
 
 /// A node of which only votes are known counts as silent if the last is this many slots old.
@@ -329,8 +329,11 @@ fn wrapped(text: &str, columns: usize, style: Style) -> Vec<Line<'static>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_queries::NodeId;
-    use sundog_telemetry::{About, Batch, Member, Note, NoteKind, Usage, Vote, event::Event};
+    use sundog_reports::{
+        queries::NodeId,
+        telemetry::{About, Batch, Member, Note, NoteKind, Vote, event::Event},
+    };
+    use sundog_types::usage::Usage;
 
     fn view(nodes: u8) -> View {
         let members: Vec<_> = (0..nodes)
@@ -344,7 +347,7 @@ mod tests {
             });
             let vote = NoteKind::Vote(Vote {
                 voter: node,
-                block: sundog_telemetry::BlockKey(120_000, 1),
+                block: sundog_reports::telemetry::BlockKey(120_000, 1),
                 root: 119_969,
                 tower: Vec::new(),
             });

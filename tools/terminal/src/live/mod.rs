@@ -18,10 +18,12 @@ use std::{
     thread,
     time::Duration,
 };
-use sundog_net::page::{Remote, Source};
-use sundog_platform::kernel::stdio;
-use sundog_queries::Numbering;
-use sundog_telemetry::{Batch, Glance};
+use sundog_client::dashboard::{Remote, Source};
+use sundog_os::kernel::stdio;
+use sundog_reports::{
+    queries::Numbering,
+    telemetry::{Batch, Glance},
+};
 
 /// How often the cluster is asked, and the screen drawn if no key is pressed.
 const EVERY: Duration = Duration::from_millis(200);

@@ -2,8 +2,8 @@
 
 use super::obstacle::Obstacle;
 use crate::config::Config;
+use sundog_reports::telemetry::{Cause, Duty};
 use sundog_runtime::Bank;
-use sundog_telemetry::{Cause, Duty};
 use sundog_types::{Pubkey, cost::LAMPORTS_PER_SIGNATURE};
 
 /// The identity and the authorized voter both sign a vote transaction.

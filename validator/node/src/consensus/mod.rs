@@ -32,8 +32,8 @@ use ports::{Input, Out};
 use report::Report;
 use std::time::Duration;
 use sundog_cheats::Timeline;
+use sundog_reports::telemetry::{Cause, Hold};
 use sundog_runtime::Bank;
-use sundog_telemetry::{Cause, Hold};
 use sundog_types::{Now, Slot, StakeThreshold, compact::CompactSort, health::Leaderless};
 use tower::{TowerBft, leader_rules::ROTATION_SLOTS};
 

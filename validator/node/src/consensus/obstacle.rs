@@ -2,7 +2,7 @@
 
 use crate::OnlineStake;
 use sundog_cheats::Timeline;
-use sundog_telemetry::{Cause, Duty, Hold};
+use sundog_reports::telemetry::{Cause, Duty, Hold};
 use sundog_types::RpcSlot;
 
 #[derive(Clone)]

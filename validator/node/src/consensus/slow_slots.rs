@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 use sundog_cheats::Timeline;
-use sundog_telemetry::{Cause, Hold};
+use sundog_reports::telemetry::{Cause, Hold};
 use sundog_types::{Now, Slot};
 
 /// Slots are slow if the clock stood still for half of this many seconds.

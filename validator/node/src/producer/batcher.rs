@@ -5,11 +5,11 @@ use super::{
     ports::{ExecutedBatch, ProducerView},
     queue_status::QueueStatus,
 };
+use crate::scheduler::{Budget, Queue, Scheduler, SlotPlan, Wait, Work};
 use std::time::Duration;
 use sundog_gulfstream::{Gulfstream, VerifiedTransaction};
-use sundog_queries::queue::QueueReason;
+use sundog_reports::queries::queue::QueueReason;
 use sundog_runtime::{Bank, bank::memory};
-use sundog_scheduler::{Budget, Queue, Scheduler, SlotPlan, Wait, Work};
 use sundog_types::Slot;
 
 /// A long batch sends no shreds, so its leader shows this often that it has not crashed (protocol/poh.md#slow-blocks).

@@ -1,5 +1,5 @@
 //! Block production: fills our block from Gulf Stream, and broadcasts it. Consensus decides when a block begins, on
-//! which parent, and when its time is up. [`sundog_scheduler`] decides what goes into each batch.
+//! which parent, and when its time is up. [`crate::scheduler`] decides what goes into each batch.
 //!
 //! ```text
 //!   Begin -> execute a batch -> Record -> commit -> ... -> last tick, or Seal -> freeze -> Complete
@@ -24,6 +24,7 @@ use crate::{
         progress::{Contents, Frozen},
         slots::SLOTS_MAX,
     },
+    scheduler::SlotPlan,
 };
 use batch::ENTRY_BYTES_MAX;
 use batcher::Batcher;
@@ -33,7 +34,6 @@ use early_end::EarlyEnd;
 use ports::{Effect, ExecutedBatch, Input, Out, ProducerView, Progress, Tick};
 use sundog_gulfstream::Gulfstream;
 use sundog_runtime::Bank;
-use sundog_scheduler::SlotPlan;
 use sundog_turbine::Turbine;
 use sundog_types::{
     Hash, Now, Slot,

@@ -3,8 +3,10 @@
 use super::block::WorkingBlock;
 use std::time::Duration;
 use sundog_gulfstream::Gulfstream;
-use sundog_queries::queue::{LeaderQueue, QueueReason};
-use sundog_telemetry::{Cause, Hold, trace::counted};
+use sundog_reports::{
+    queries::queue::{LeaderQueue, QueueReason},
+    telemetry::{Cause, Hold, trace::counted},
+};
 use sundog_types::Now;
 
 /// A transaction is stuck if a block of ours ends without it after it has waited this many slots, and [`STUCK_MIN`].

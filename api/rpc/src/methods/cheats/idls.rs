@@ -3,13 +3,12 @@
 use super::{address, apply, cheater, take_address};
 use crate::{
     Chain, RpcError,
-    idls::Versions,
+    idl::{Idl, registry::Versions},
     methods::{send::newest, write_with_context},
     params::Params,
     text::Writer,
 };
 use serde_json::Value;
-use sundog_idl::Idl;
 
 /// `surfnet_registerIdl`
 pub(in crate::methods) fn register_idl(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {

@@ -5,7 +5,7 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
 use std::time::{Duration, Instant};
-use sundog_net::client::{Client, Preflight, RequestError};
+use sundog_client::{Client, Preflight, RequestError};
 use sundog_types::{Signature, payments, transaction::encode_transaction};
 
 /// This divides no slot time, so that the transfers meet every part of a slot.

@@ -10,7 +10,7 @@ use bare::BareSvm;
 use serde::Serialize;
 use solana_keypair::Keypair;
 use std::{fmt, time::Duration};
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_rpc::Commitment;
 use sundog_types::compact::CompactSort;
 

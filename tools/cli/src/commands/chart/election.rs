@@ -11,7 +11,7 @@ use std::{
     io::{self, Read as _, Write as _},
     net::{TcpListener, TcpStream, ToSocketAddrs as _},
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_types::Hash;
 
 pub(super) const CREATOR: &str = "validator-0";

@@ -16,7 +16,7 @@ use std::{
     net::{Ipv4Addr, TcpListener},
     time::{Duration, Instant},
 };
-use sundog_net::client::RequestError;
+use sundog_client::RequestError;
 use sundog_rpc::Commitment;
 use sundog_terminal::{invocation, say, tell};
 use sundog_types::LAMPORTS_PER_SOL;

@@ -10,7 +10,7 @@ use super::{
 use anyhow::bail;
 use serde_json::json;
 use std::time::{Duration, Instant};
-use sundog_net::client::{Client, RequestError, VoteAccounts};
+use sundog_client::{Client, RequestError, VoteAccounts};
 use sundog_rpc::Commitment;
 use sundog_terminal::say;
 use sundog_types::{ConsensusKind, LAMPORTS_PER_SOL};

@@ -7,7 +7,7 @@ use solana_address::Address;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{path::PathBuf, time::Duration};
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_storage::files;
 use sundog_types::LAMPORTS_PER_SOL;
 

@@ -3,7 +3,7 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::Value;
 use sundog_cheats::to_hex;
-use sundog_queries::explanation::InstructionDetails;
+use sundog_reports::queries::explanation::InstructionDetails;
 
 /// The most characters of one value. `--json` prints all of it.
 const VALUE_CHARS_MAX: usize = 200;

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use sundog_debug::report::LoggedError;
-use sundog_queries::explanation::{Explanation, InstructionDetails};
+use sundog_reports::queries::explanation::{Explanation, InstructionDetails};
 
 /// A logged error, joined with the failing instruction's accounts.
 #[derive(Serialize)]

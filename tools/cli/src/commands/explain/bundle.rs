@@ -2,9 +2,9 @@
 
 use super::output::Output;
 use serde_json::json;
+use sundog_client::{Client, RequestError};
 use sundog_localnet::nodes::Nodes;
-use sundog_net::client::{Client, RequestError};
-use sundog_queries::Unanswered;
+use sundog_reports::queries::Unanswered;
 use sundog_rpc::{
     block_engine::{BundleReport, BundleStatus},
     error::METHOD_NOT_FOUND,

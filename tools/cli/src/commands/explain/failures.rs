@@ -7,11 +7,11 @@ use super::{
 use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_localnet::nodes::Nodes;
-use sundog_net::page::WorkspaceIdls;
-use sundog_queries::{
+use sundog_reports::queries::{
     failures::{FailureKind, FailureReport},
     query,
 };
+use sundog_server::dashboard::WorkspaceIdls;
 
 /// The most failures that are listed, the newest.
 const LISTED_MAX: usize = 30;

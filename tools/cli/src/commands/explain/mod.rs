@@ -16,8 +16,8 @@ use serde_json::json;
 use std::path::PathBuf;
 use story::Story;
 use sundog_localnet::{debugging, genesis::workspace, nodes::Nodes};
-use sundog_net::page::WorkspaceIdls;
-use sundog_telemetry::trace::Journey;
+use sundog_reports::telemetry::trace::Journey;
+use sundog_server::dashboard::WorkspaceIdls;
 use sundog_terminal::{invocation::meant, tell};
 use sundog_types::Signature;
 

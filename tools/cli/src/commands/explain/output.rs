@@ -2,7 +2,7 @@
 
 use crate::printer::Printer;
 use serde_json::Value;
-use sundog_telemetry::trace::Step;
+use sundog_reports::telemetry::trace::Step;
 use sundog_terminal::{say, say_json};
 use sundog_types::quote::printable;
 

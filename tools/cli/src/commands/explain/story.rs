@@ -6,11 +6,14 @@ use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_debug::report::{Report, Run};
 use sundog_localnet::nodes::Nodes;
-use sundog_net::page::WorkspaceIdls;
-use sundog_queries::explanation::{Balance, Call, Explanation, InstructionDetails};
-use sundog_queries::transaction::{BlockReport, Fate, TransactionReport};
-use sundog_queries::{Reply, Unanswered, decodable, query};
+use sundog_reports::queries::{
+    Reply, Unanswered, decodable,
+    explanation::{Balance, Call, Explanation, InstructionDetails},
+    query,
+    transaction::{BlockReport, Fate, TransactionReport},
+};
 use sundog_runtime::bank::retained::Kind;
+use sundog_server::dashboard::WorkspaceIdls;
 use sundog_types::{RpcSlot, Signature};
 
 /// Every node's report on a transaction, decoded with the workspace's IDLs.
@@ -329,7 +332,7 @@ mod tests {
 
     fn story(facts: &[Value]) -> Vec<String> {
         let answer = |(node, facts): (usize, &Value)| Reply {
-            node: sundog_queries::NodeId::ALL,
+            node: sundog_reports::queries::NodeId::ALL,
             name: format!("node-{node}"),
             facts: serde_json::from_value(facts.clone()).unwrap(),
         };

@@ -4,10 +4,10 @@ use super::{graph::Graph, svg};
 use crate::query::nodes::warn_of;
 use anyhow::{Context as _, bail};
 use std::{path::Path, time::Duration};
+use sundog_client::Client;
 use sundog_localnet::nodes::{Nodes, why_silent};
 use sundog_localnet::{Cluster, ClusterNode, Layout};
-use sundog_net::client::Client;
-use sundog_queries::{Silence, Source as _, Unanswered};
+use sundog_reports::queries::{Silence, Source as _, Unanswered};
 use sundog_shell::run::pushes::PushPage;
 use sundog_terminal::{invocation::quoted, say, say_json};
 

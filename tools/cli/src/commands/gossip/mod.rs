@@ -22,9 +22,9 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use sundog_bootstrap::spy::Spy;
 use sundog_localnet::nodes::Nodes;
 use sundog_localnet::{Cluster, Layout, console::control};
+use sundog_startup::bootstrap::spy::Spy;
 use sundog_terminal::{json, say, screen::Screen};
 use sundog_types::Pubkey;
 use table::Seen;

@@ -6,12 +6,16 @@ use std::{
     net::SocketAddr,
     time::{Duration, Instant},
 };
-use sundog_bootstrap::spy::Sighting;
+use sundog_client::Client;
 use sundog_localnet::nodes::why_silent;
-use sundog_net::client::Client;
-use sundog_queries::text::counted;
-use sundog_rpc::peers::{PATH, PeerFacts, PeerList};
-use sundog_types::{Pubkey, peer::CLIENT_ID};
+use sundog_reports::queries::text::counted;
+use sundog_rpc::rest::PEERS_PATH;
+use sundog_startup::bootstrap::spy::Sighting;
+use sundog_types::{
+    Pubkey,
+    peer::CLIENT_ID,
+    peer_list::{PeerFacts, PeerList},
+};
 
 /// How long the node may take to respond.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -135,7 +139,7 @@ fn first_with_registry(entrypoints: &[SocketAddr], sightings: &[Sighting]) -> Op
 }
 
 fn fetch(rpc: SocketAddr) -> Result<PeerList, String> {
-    let url = format!("http://{rpc}{PATH}");
+    let url = format!("http://{rpc}{PEERS_PATH}");
     let text = Client::untrusted(&url, TIMEOUT, RESPONSE_BYTES_MAX)
         .get(&url)
         .map_err(|error| why_silent(error.into()))?;

@@ -6,10 +6,10 @@ use std::{
     sync::mpsc::{Receiver, TryRecvError, sync_channel},
     time::{Duration, Instant},
 };
-use sundog_bootstrap::spy::Sighting;
+use sundog_client::{Client, VoteAccounts};
 use sundog_localnet::console::remote::Contact;
-use sundog_net::client::{Client, VoteAccounts};
 use sundog_rpc::Commitment;
+use sundog_startup::bootstrap::spy::Sighting;
 use sundog_types::Pubkey;
 
 /// How often a live list asks again: rarely, since stakes change only once an epoch.

@@ -3,14 +3,16 @@
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _};
 use sundog_localnet::nodes::Nodes;
-use sundog_platform::clock::unix_ms;
-use sundog_queries::{
-    Reply, Unanswered,
-    gossip::{GossipMessage, GossipReport, MessageKind},
-    query,
-    text::grouped,
+use sundog_os::clock::unix_ms;
+use sundog_reports::{
+    queries::{
+        Reply, Unanswered,
+        gossip::{GossipMessage, GossipReport, MessageKind},
+        query,
+        text::grouped,
+    },
+    telemetry::trace::Names,
 };
-use sundog_telemetry::trace::Names;
 use sundog_types::quote::printable;
 
 /// Each kind of message with its heading, and how many of it a page lists at most.
@@ -131,7 +133,7 @@ fn with_names(text: &str, names: Names<'_>, spy: &str) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
-    use sundog_telemetry::Member;
+    use sundog_reports::telemetry::Member;
 
     fn traffic() -> Traffic {
         let members = [0_u8, 1].map(|number| Member::new(&[number + 1; 32].into(), 1).numbered(number.into()));

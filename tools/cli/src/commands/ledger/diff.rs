@@ -11,8 +11,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
 };
+use sundog_client::Client;
 use sundog_localnet::{Cluster, ClusterNode, Layout};
-use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_shell::run::written::{Written, WrittenAccount};
 use sundog_terminal::{

@@ -1,8 +1,8 @@
 //! A slot's shreds as a page of text.
 
 use std::{collections::BTreeMap, fmt::Write as _};
-use sundog_explorer::mechanisms::shreds::{ArrivedBy, ShredArrival, SlotShreds};
-use sundog_queries::shreds::ShredKind;
+use sundog_backend::explorer::mechanisms::shreds::{ArrivedBy, ShredArrival, SlotShreds};
+use sundog_reports::queries::shreds::ShredKind;
 use sundog_terminal::screen::folded;
 use sundog_types::shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND};
 

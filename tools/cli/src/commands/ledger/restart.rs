@@ -9,7 +9,7 @@ use sundog_faults::hard_fork::StoppedNode;
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_localnet::Ledgers;
 use sundog_node::way_back;
-use sundog_queries::Numbering;
+use sundog_reports::queries::Numbering;
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_storage::{store::FjallStore, tower_file::TowerFile};
 use sundog_types::{HardForks, Hash, Pubkey, Slot, alpenglow::Scheme, store::Store};

@@ -11,7 +11,7 @@ use solana_system_interface::instruction::SystemInstruction;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{path::PathBuf, str::FromStr, time::Duration};
 use sundog_light::{Checkpoint, Inclusion, Refusal, Stakes, WriteSet, wire};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_rpc::{Commitment, error::METHOD_NOT_FOUND};
 use sundog_terminal::{say, say_json, tell};
 use sundog_types::{Pubkey, Signature, Slot};

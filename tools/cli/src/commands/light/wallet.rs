@@ -10,18 +10,18 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
-use sundog_join::{OFFER_BYTES_MAX, Offer, stakes_of};
+use sundog_client::{Client, RequestError, roots::Roots};
 use sundog_ledger::MemoryStore;
 use sundog_light::{
     AllAccounts, AncestryError, Anchor, Certificate, Checkpoint, Confirmed, Refusal, State, Trust, verify_ancestry,
     wire,
 };
 use sundog_localnet::Layout;
-use sundog_net::{
-    client::{Client, RequestError},
-    roots::Roots,
+use sundog_runtime::{
+    Bank, RootedAccounts,
+    snapshot::read_part,
+    state_sync::{OFFER_BYTES_MAX, Offer, stakes_of},
 };
-use sundog_runtime::{Bank, RootedAccounts, snapshot::read_part};
 use sundog_storage::{
     files,
     snapshots::{CHECKPOINT_FILE, root::decompress},

@@ -4,9 +4,9 @@ use super::cheats;
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
+use sundog_client::Client;
 use sundog_localnet::{Cluster, Layout, nodes::Nodes};
-use sundog_net::client::Client;
-use sundog_queries::{
+use sundog_reports::queries::{
     Query,
     features::{FeatureReport, Gate, GateState},
     query,

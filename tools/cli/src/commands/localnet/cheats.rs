@@ -10,9 +10,9 @@ use std::{
     time::Duration,
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
+use sundog_client::{Client, WithContext};
 use sundog_localnet::{Layout, genesis::accounts::program, nodes::Nodes};
-use sundog_net::client::{Client, WithContext};
-use sundog_queries::{features::GateState, query};
+use sundog_reports::queries::{features::GateState, query};
 use sundog_runtime::genesis::check_program;
 use sundog_scenario::Cheating;
 use sundog_storage::files;

@@ -2,8 +2,8 @@
 
 use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
+use sundog_client::Client;
 use sundog_localnet::{Cluster, Layout, console::control, directory::gateway};
-use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_terminal::{invocation::Invocation, progress, say};
 use sundog_types::Slot;

@@ -19,9 +19,9 @@ use sundog_localnet::{
     spec::unmet,
     supervisor::{interrupt::Interrupt, node_process::signal, terminal::Terminal, watch::Watch},
 };
-use sundog_platform::kernel::process::Signal;
+use sundog_os::kernel::process::Signal;
+use sundog_reports::telemetry::{Condition, Diagnosis};
 use sundog_storage::{disk, files};
-use sundog_telemetry::{Condition, Diagnosis};
 use sundog_terminal::tell;
 
 /// How often to look whether it is ready.

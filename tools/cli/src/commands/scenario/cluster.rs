@@ -4,6 +4,7 @@ use anyhow::{Context as _, bail, ensure};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{path::Path, time::Duration};
+use sundog_client::Client;
 use sundog_faults::notation::listed;
 use sundog_localnet::{
     Cluster, Interrupt, Layout, LocalStage,
@@ -12,7 +13,6 @@ use sundog_localnet::{
     nodes::none_awake,
     transfer,
 };
-use sundog_net::client::Client;
 use sundog_scenario::{Protocol, Scenario};
 use sundog_storage::files;
 use sundog_types::LAMPORTS_PER_SOL;

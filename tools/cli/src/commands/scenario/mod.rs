@@ -9,7 +9,7 @@ mod story;
 use clap::Subcommand;
 use library::{Found, find, resolve_settings};
 use serde_json::json;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::{say, say_json};
 use sundog_types::quote::printable;
 

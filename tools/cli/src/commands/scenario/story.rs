@@ -1,6 +1,6 @@
 //! What `sundog scenario run` prints for people: the background, the timeline, the lesson and the verdict.
 
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_scenario::{Report, Scenario, Verdict};
 use sundog_terminal::{say, text};
 use sundog_types::quote::printable;

@@ -5,7 +5,7 @@ use crate::heartbeat::Heartbeat;
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use std::{fmt::Display, ops::Range, path::PathBuf};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_scenario::Without;
 use sundog_sim::{
     chaos::{self, ChaosConfig, ChaosOutcome},

@@ -108,7 +108,7 @@ pub(crate) fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     }
     sundog_shell::log_to_stderr("warn");
     let (nodes, slots) = (args.nodes.unwrap_or(3).into(), args.slots.unwrap_or(40));
-    fits(nodes, sundog_platform::usage::machine_bytes())?;
+    fits(nodes, sundog_os::usage::machine_bytes())?;
     let stakes = [1_000, 600, 400]
         .into_iter()
         .chain(std::iter::repeat(100))

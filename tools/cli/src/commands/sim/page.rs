@@ -2,13 +2,15 @@
 
 use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
-use sundog_explorer::{Records, mechanisms, numbers};
+use sundog_backend::explorer::{Records, mechanisms, numbers};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_localnet::recording::write_replay;
-use sundog_net::page::Lookup;
-use sundog_queries::{Answer, NodeId, Question};
+use sundog_reports::{
+    queries::{Answer, NodeId, Question},
+    telemetry::Recording,
+};
+use sundog_server::dashboard::Lookup;
 use sundog_sim::World;
-use sundog_telemetry::Recording;
 use sundog_types::Signature;
 
 /// Writes the notes of a world, with what its nodes know about shreds, and about the `named` transactions and others.

@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_localnet::Interrupt;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_scenario::{Broken, Scenario, shrink};
 use sundog_sim::search::Trial;
 use sundog_storage::files;

@@ -7,7 +7,7 @@ use rayon::prelude::*;
 use serde::Serialize;
 use std::{collections::BTreeMap, ops::Range, path::PathBuf};
 use sundog_faults::notation::listed;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_sim::stress::{self, Disruption, Plan, StressOutcome};
 use sundog_terminal::{say, say_json, tell};
 

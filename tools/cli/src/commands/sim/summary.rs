@@ -1,7 +1,7 @@
 //! What a chaos search prints at its end.
 
 use std::{cmp::Reverse, collections::BTreeMap};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_sim::{
     search::{Outcome, Search, Sums},
     votes::checker::HaltCause,

@@ -4,7 +4,7 @@ use sundog_localnet::{
     Cluster,
     directory::{builds::NodeBuild, overview::Overview},
 };
-use sundog_queries::features::FeatureReport;
+use sundog_reports::queries::features::FeatureReport;
 
 /// A gate may have shortened the slots since the genesis.
 pub(super) fn with_slot_time(chain: Overview, features: Option<&FeatureReport>) -> Overview {

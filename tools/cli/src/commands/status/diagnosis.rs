@@ -5,8 +5,8 @@ use sundog_faults::{Fault, FaultCommand, NodeFault, Withheld};
 use sundog_localnet::{
     Cluster, Layout, console::control, directory::hosts::ConsoleInfo, genesis::plan::Plan, recording::ASK_EVERY,
 };
+use sundog_reports::telemetry::Diagnosis;
 use sundog_runtime::genesis::leaders_ahead;
-use sundog_telemetry::Diagnosis;
 use sundog_types::ConsensusKind;
 
 /// A leader schedule shorter than this can run out during an ordinary rehearsal.

@@ -5,7 +5,7 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
 };
-use sundog_net::client::{Client, RequestError};
+use sundog_client::{Client, RequestError};
 use sundog_types::consensus_report::ForksFacts;
 
 /// Bank hashes of a node's blocks above its root, by slot.

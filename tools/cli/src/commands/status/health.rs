@@ -1,7 +1,7 @@
 //! Whether a node responds, and what it says about itself.
 
 use serde::{Serialize, Serializer};
-use sundog_net::client::{Client, Health, RequestError};
+use sundog_client::{Client, Health, RequestError};
 
 /// A node's health. As JSON, it is one word or the node's complaint.
 #[derive(Clone, Debug, PartialEq, Eq)]

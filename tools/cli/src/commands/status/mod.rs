@@ -12,6 +12,7 @@ use clap::Args;
 use serde::Serialize;
 use solana_rpc_client_types::response::RpcContactInfo;
 use std::{collections::BTreeMap, fmt::Display, time::Duration};
+use sundog_client::{Client, catching_up::CatchingUp, scrape};
 use sundog_faults::{Network, NodeFault};
 use sundog_localnet::{
     Cluster, Layout,
@@ -26,10 +27,11 @@ use sundog_localnet::{
     staking,
     supervisor::{agave, clock_ahead, disk_guard},
 };
-use sundog_net::{catching_up::CatchingUp, client::Client, scrape};
-use sundog_queries::{Numbering, Silence};
+use sundog_reports::{
+    queries::{Numbering, Silence},
+    telemetry::{Cause, Condition, Diagnosis},
+};
 use sundog_rpc::Commitment;
-use sundog_telemetry::{Cause, Condition, Diagnosis};
 use sundog_terminal::{
     invocation::Invocation,
     progress::Spinner,
@@ -225,7 +227,7 @@ fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeS
     for (verb, end) in &cluster.timers {
         say(format_args!(
             "`{verb}` ends in {} s",
-            end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
+            end.saturating_sub(sundog_os::clock::unix_ms()).div_ceil(1_000)
         ));
     }
     remarks.notices.iter().for_each(|line| say(called.reworded(line)));

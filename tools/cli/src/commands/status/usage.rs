@@ -1,9 +1,9 @@
 //! What a node's process takes of its machine.
 
 use std::time::{Duration, Instant};
+use sundog_client::{Client, scrape};
 use sundog_localnet::{Cluster, ClusterNode, Layout};
-use sundog_net::{client::Client, scrape};
-use sundog_platform::usage::{cpu_seconds, disk_bytes, memory_bytes};
+use sundog_os::usage::{cpu_seconds, disk_bytes, memory_bytes};
 
 /// A node on another host that takes longer has no figures.
 const METRICS_TIMEOUT: Duration = Duration::from_secs(3);

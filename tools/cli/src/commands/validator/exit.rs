@@ -7,12 +7,12 @@ use std::{
     path::Path,
     time::{Duration, Instant},
 };
+use sundog_client::admin::{AdminClient, RpcService};
 use sundog_localnet::{
     Layout,
     console::control::{self, Request},
 };
-use sundog_net::admin::{AdminClient, RpcService};
-use sundog_platform::kernel::process::{self, Signal};
+use sundog_os::kernel::process::{self, Signal};
 use sundog_terminal::say;
 
 /// How long a validator may take to flush its ledger.

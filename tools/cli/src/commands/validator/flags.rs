@@ -1,7 +1,7 @@
 //! A validator's settings on its command line.
 
 use clap::{ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
-use sundog_config::Settings;
+use sundog_startup::config::Settings;
 
 /// The settings of the flags and the environment, and which arguments were typed.
 pub(super) struct SettingFlags {

@@ -2,8 +2,8 @@
 
 use solana_signer::Signer as _;
 use std::path::{Path, PathBuf};
-use sundog_config::Settings;
 use sundog_shell::logging;
+use sundog_startup::config::Settings;
 use sundog_storage::{files, log_file::LogFile};
 use sundog_terminal::say;
 

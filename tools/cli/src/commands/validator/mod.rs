@@ -20,19 +20,16 @@ use std::{
     os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
 };
-use sundog_bootstrap::entrypoints::Entrypoints;
-use sundog_config::Settings;
+use sundog_client::admin::{AdminClient, RpcService};
 use sundog_localnet::Layout;
-use sundog_net::{
-    admin::{AdminClient, RpcService},
-    sockets::PortTaken,
-};
-use sundog_platform::{kernel::process, signals::ReopenSignal};
+use sundog_net::sockets::PortTaken;
+use sundog_os::{kernel::process, signals::ReopenSignal};
 use sundog_shell::{
     logging,
     recording::Build,
     run::validator::{self, Ending, Options, Supervision, WhenStranded},
 };
+use sundog_startup::{bootstrap::entrypoints::Entrypoints, config::Settings};
 use sundog_terminal::say;
 
 /// How a validator tells its next run to rejoin. Unlike a flag, it replaces the value from an earlier restart.
@@ -268,8 +265,8 @@ pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
     let mut settings = settings.validate()?;
     agave::accept_genesis(&mut settings)?;
 
-    sundog_platform::kernel::memory::share_arenas();
-    sundog_platform::kernel::memory::keep_freed_blocks();
+    sundog_os::kernel::memory::share_arenas();
+    sundog_os::kernel::memory::keep_freed_blocks();
     // The log is redirected only here, so that errors in the settings are printed where the command was given.
     if let Some(warning) = args.log.map_or(log, Destination::File).open(&settings, log_mib)? {
         agave::warn(&warning);

@@ -1,7 +1,7 @@
 //! `sundog validator ready`: `/ready` as an exit status, for a container that has no HTTP client.
 
 use anyhow::bail;
-use sundog_net::{admin::RpcService, client::Client};
+use sundog_client::{Client, admin::RpcService};
 use sundog_rpc::rest::READY_PATH;
 use sundog_terminal::say;
 use sundog_types::quote::printable;

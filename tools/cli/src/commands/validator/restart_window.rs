@@ -5,10 +5,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, path::Path, time::Duration};
-use sundog_net::{
-    admin::RpcService,
-    client::{Client, Health, VoteAccount, VoteAccounts},
-};
+use sundog_client::{Client, Health, VoteAccount, VoteAccounts, admin::RpcService};
 use sundog_rpc::{Commitment, error::NO_SNAPSHOT};
 use sundog_runtime::rules::slot_time_gates;
 use sundog_storage::files;

@@ -15,8 +15,8 @@ use std::{
     thread,
     time::Duration,
 };
+use sundog_client::{CallError, Client, RequestError};
 use sundog_localnet::Cluster;
-use sundog_net::client::{CallError, Client, RequestError};
 use sundog_terminal::{
     json, say, say_json,
     screen::{Room, Screen},

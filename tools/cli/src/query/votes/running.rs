@@ -1,7 +1,7 @@
 //! Asks a running node for its tower and its forks, with the slot numbers of RPC.
 
 use serde_json::json;
-use sundog_net::client::{Client, RequestError};
+use sundog_client::{Client, RequestError};
 use sundog_types::consensus_report::{ForksFacts, TowerFacts};
 
 pub(crate) fn tower(client: &Client) -> Result<TowerFacts, RequestError> {

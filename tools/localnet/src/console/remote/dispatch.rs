@@ -8,8 +8,8 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
+use sundog_client::operator::{Accepted, Operator, OrderError, Request};
 use sundog_faults::{Endpoint, Network, Rules, Target};
-use sundog_net::operator::{Accepted, Operator, OrderError, Request};
 use sundog_types::Pubkey;
 
 /// How long faults outlast the console. Several renewals may fail within it.

@@ -6,7 +6,8 @@ use std::{
     net::SocketAddr,
     time::{Duration, Instant},
 };
-use sundog_net::{bound::Bound, node_report::NodeReport};
+use sundog_client::node_report::NodeReport;
+use sundog_net::bound::Bound;
 use sundog_types::{Pubkey, quote::printable};
 
 /// How long the first listing waits for validators that have not responded. Gossip brings all nodes within a few seconds.

@@ -31,7 +31,8 @@ use std::{
     path::PathBuf,
     sync::{Arc, Mutex},
 };
-use sundog_net::{operator::Operator, sockets::bind_exclusively};
+use sundog_client::operator::Operator;
+use sundog_net::sockets::bind_exclusively;
 use sundog_storage::files;
 use sundog_terminal::{invocation::Invocation, say};
 use survey::Surveyor;
@@ -91,7 +92,7 @@ pub fn run(spec: &ConsoleSpec, gossip: Arc<Mutex<GossipView>>) -> anyhow::Result
     let requests = control::listen(layout, token, Default::default())?;
     let listener = spec.bind_dashboard()?;
     let page = format!("http://{}", reached(listener.local_addr()?));
-    sundog_net::page::serve(listener, Arc::<Hub>::clone(&hub))?;
+    sundog_server::dashboard::serve(listener, Arc::<Hub>::clone(&hub))?;
     control::record_console(layout, &page)?;
 
     say(format_args!("the dashboard is at {page}"));

@@ -6,12 +6,12 @@ use std::{
     net::SocketAddr,
     time::{Duration, Instant},
 };
-use sundog_net::{
-    client::{CallError, Client, RequestError},
+use sundog_client::{
+    CallError, Client, RequestError,
     node_report::{self, NodeReport},
     operator::{Operator, Request},
 };
-use sundog_platform::clock::unix_ms;
+use sundog_os::clock::unix_ms;
 use sundog_rpc::error::METHOD_NOT_FOUND;
 use sundog_types::Pubkey;
 use sundog_types::quote::quote;

@@ -24,8 +24,8 @@ use std::{
     },
     time::{Duration, Instant},
 };
+use sundog_client::{node_report::ChainReport, operator::Operator};
 use sundog_faults::{FaultCommand, Network, Order};
-use sundog_net::{node_report::ChainReport, operator::Operator};
 use sundog_storage::unflushed;
 use sundog_terminal::{say, tell};
 

@@ -15,7 +15,7 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
-use sundog_net::{client::Client, operator::Operator};
+use sundog_client::{Client, operator::Operator};
 use sundog_rpc::Commitment;
 use sundog_types::{LAMPORTS_PER_SOL, Pubkey, lock};
 

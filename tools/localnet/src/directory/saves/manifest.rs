@@ -52,7 +52,7 @@ impl Contents {
                 let path = directory.join(entry.file_name());
                 // The Finder rewrites its files, which would break their checksums. The token would let whoever
                 // gets a copy of the save control the running node.
-                if files::is_mac_metadata(&path) || path == Path::new(sundog_net::admin::FILE) {
+                if files::is_mac_metadata(&path) || path == Path::new(sundog_client::admin::FILE) {
                     continue;
                 }
                 if directory.as_os_str().is_empty() && !entry.file_name().to_str().is_some_and(is_state) {

@@ -40,7 +40,7 @@ impl Endpoint {
 
     /// Quotes the message of a server or library, which may repeat the request.
     pub(crate) fn quote(&self, message: &str) -> String {
-        sundog_net::client::quote_from(self.0.as_str(), message)
+        sundog_client::quote_from(self.0.as_str(), message)
     }
 }
 

@@ -184,7 +184,7 @@ impl Connection {
         } else {
             RootCerts::WebPki
         };
-        let config = sundog_net::proxy::agent_config(&endpoint.target())
+        let config = sundog_client::proxy::agent_config(&endpoint.target())
             .timeout_global(Some(timeout))
             .http_status_as_error(false)
             .max_redirects(0)

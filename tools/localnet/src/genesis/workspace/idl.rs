@@ -5,9 +5,9 @@ use anyhow::Context as _;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
-use sundog_idl::Idl;
+use sundog_reports::telemetry::explanation::Idls;
+use sundog_rpc::idl::Idl;
 use sundog_storage::{files, text::Text};
-use sundog_telemetry::explanation::Idls;
 use sundog_types::quote::printable;
 
 /// The most IDLs that are read, by file name, and the largest.

@@ -7,7 +7,7 @@ use std::{
     sync::Arc,
 };
 use sundog_ledger::Ledger;
-use sundog_queries::Numbering;
+use sundog_reports::queries::Numbering;
 use sundog_storage::store::FjallStore;
 use sundog_types::{Signature, Slot, vote::is_simple_vote};
 

@@ -17,9 +17,8 @@ use std::{
     sync::mpsc::{RecvTimeoutError, sync_channel},
     time::Duration,
 };
-use sundog_idl::Idl;
-use sundog_net::client::{Client, RequestError, WithContext};
-use sundog_rpc::{Commitment, error::INVALID_PARAMS};
+use sundog_client::{Client, RequestError, WithContext};
+use sundog_rpc::{Commitment, error::INVALID_PARAMS, idl::Idl};
 use sundog_storage::files;
 
 /// The largest program takes many blocks. A node gives up much sooner if the cluster has halted.

@@ -18,7 +18,7 @@ use std::{
     sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel},
     time::Duration,
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
 use sundog_types::quote::scrub;
 
 /// A file is read once it has stayed the same for this long.

@@ -11,7 +11,7 @@ use crate::{
 };
 use std::collections::BTreeSet;
 use sundog_localnet::FlagLine;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::tell;
 
 /// A test that fails in real time with one of mainnet's differences, and passes without it.

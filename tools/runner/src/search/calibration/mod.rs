@@ -13,7 +13,7 @@ use crate::{
     trial::{Job, Setup, Trial},
 };
 use std::{collections::BTreeSet, time::Duration};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::tell;
 
 pub(super) struct Calibration<'a, 'b> {

@@ -8,7 +8,7 @@ use crate::consensus::{
 };
 use std::time::Duration;
 use sundog_cheats::Timeline;
-use sundog_telemetry::{Cause, Duty};
+use sundog_reports::telemetry::{Cause, Duty};
 use sundog_types::{ConsensusKind, Pubkey};
 
 /// A stalled validator repeats its votes every few seconds, so one that is silent for this long is out of reach.

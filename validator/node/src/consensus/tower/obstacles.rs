@@ -11,7 +11,7 @@ use crate::{
 };
 use std::time::Duration;
 use sundog_cheats::Timeline;
-use sundog_telemetry::{Cause, Duty};
+use sundog_reports::telemetry::{Cause, Duty};
 use sundog_tower::Verdict;
 use sundog_types::Slot;
 

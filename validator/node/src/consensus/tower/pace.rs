@@ -2,8 +2,8 @@
 
 use crate::config::Config;
 use std::time::Duration;
+use sundog_reports::telemetry::{Cause, Hold};
 use sundog_runtime::Bank;
-use sundog_telemetry::{Cause, Hold};
 use sundog_types::Slot;
 
 /// The recorder normally makes late ticks at least twenty times as fast as they fall due, and gets twice that time.

@@ -5,8 +5,8 @@ pub(crate) use sundog_tower::Divergence;
 use crate::{consensus::obstacle::Obstacle, replay::slots::Slots};
 use std::sync::Arc;
 use sundog_cheats::Timeline;
+use sundog_reports::telemetry::Cause;
 use sundog_runtime::Bank;
-use sundog_telemetry::Cause;
 use sundog_tower::{Abstain, Consensus, Decision, ForkChoice, Tower, Verdict};
 use sundog_types::{
     Hash, Pubkey, Slot,

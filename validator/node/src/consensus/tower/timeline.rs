@@ -26,7 +26,7 @@ use crate::{
 };
 use std::time::Duration;
 use sundog_poh::{RecorderConfig, RecorderEffect, RecorderInput};
-use sundog_telemetry::Hold;
+use sundog_reports::telemetry::Hold;
 use sundog_types::{Hash, Now, Slot, TickHeight, bounded::before, schedule::LEADER_WINDOW_SLOTS};
 
 /// How far ahead the schedule is searched for our next slot.

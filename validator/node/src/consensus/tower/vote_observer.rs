@@ -3,8 +3,10 @@
 use super::report::abstention;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
-use sundog_queries::NodeId;
-use sundog_telemetry::{Meter, Note, NoteKind, State, Totals, Vote, event::Code};
+use sundog_reports::{
+    queries::NodeId,
+    telemetry::{Meter, Note, NoteKind, State, Totals, Vote, event::Code},
+};
 use sundog_tower::{Abstain, Decision, ForkChoice, Verdict};
 use sundog_types::{Hash, Slot, vote::VoteOnWire};
 

@@ -101,10 +101,7 @@ fn runs_that_fit(runs: &[Run], memory_bytes: u64) -> anyhow::Result<usize> {
 }
 
 fn run_all(runs: &[Run], jobs: Option<u16>) -> anyhow::Result<Vec<Row>> {
-    let fitting = runs_that_fit(
-        runs,
-        sundog_platform::usage::machine_bytes().unwrap_or(USUAL_MEMORY_BYTES),
-    )?;
+    let fitting = runs_that_fit(runs, sundog_os::usage::machine_bytes().unwrap_or(USUAL_MEMORY_BYTES))?;
     let jobs = jobs.map_or_else(
         || std::thread::available_parallelism().map_or(1, usize::from),
         usize::from,

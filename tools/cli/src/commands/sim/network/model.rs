@@ -3,7 +3,7 @@
 use super::{args::NetworkArgs, sweep::Sweep};
 use serde::{Deserialize, Serialize};
 use sundog_network::Protocol;
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 
 const NETWORK: &str = "A packet waits in its sender's upload queue, takes half a round trip, and is lost independently. \
                        Shreds have no payload, and any sufficient subset recovers an FEC set.";

@@ -2,7 +2,7 @@
 
 use super::{report::Row, stage::Stage};
 use sundog_network::{Latency, Protocol};
-use sundog_queries::text::counted;
+use sundog_reports::queries::text::counted;
 use sundog_terminal::text::escape_xml;
 
 /// Visible on light and dark backgrounds. Dashes tell runs apart once the colors repeat.

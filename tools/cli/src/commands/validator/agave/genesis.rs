@@ -6,11 +6,13 @@
 
 use anyhow::ensure;
 use std::path::{Path, PathBuf};
-use sundog_bootstrap::fetch;
-use sundog_config::{Settings, genesis_in};
 use sundog_runtime::{
     GenesisConfig, Rules,
     rules::{KnownGate, Support},
+};
+use sundog_startup::{
+    bootstrap::fetch,
+    config::{Settings, genesis_in},
 };
 use sundog_storage::files;
 

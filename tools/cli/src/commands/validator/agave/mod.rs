@@ -21,8 +21,8 @@ use std::{
     ffi::OsString,
     path::{Path, PathBuf},
 };
-use sundog_config::Settings;
 use sundog_shell::logging;
+use sundog_startup::config::Settings;
 use sundog_storage::log_file;
 use sundog_storage::{files, tower_file::TowerFile};
 use sundog_terminal::{invocation::Invocation, tell};

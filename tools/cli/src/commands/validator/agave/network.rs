@@ -13,7 +13,7 @@ use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs},
     ops::Range,
 };
-use sundog_config::Settings;
+use sundog_startup::config::Settings;
 use sundog_storage::yellowstone::Plugins;
 
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);

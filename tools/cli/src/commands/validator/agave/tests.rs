@@ -11,9 +11,9 @@ use std::{
     net::{IpAddr, Ipv4Addr},
     time::Duration,
 };
-use sundog_config::Settings;
 use sundog_localnet::genesis::{Founder, GenesisPlan, InflationKind};
 use sundog_runtime::{Rules, rules::Support};
+use sundog_startup::config::Settings;
 use sundog_storage::files;
 use table::{Effect, Values};
 

@@ -18,7 +18,7 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, to_hex};
-use sundog_net::fork::{Fetched, Forked};
+use sundog_client::fork::{Fetched, Forked};
 use sundog_rpc::fork::{Scan, Selection};
 use sundog_runtime::genesis::MAX_FIRST_SLOT;
 use sundog_storage::disk;

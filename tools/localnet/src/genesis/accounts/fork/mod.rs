@@ -248,7 +248,7 @@ impl Fork {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for --fork")?;
         let token = control::token();
         let address = format!("http://{}/{token}", listener.local_addr()?);
-        sundog_net::fork::serve_upstream(listener, &token, self.into_source()?)?;
+        sundog_server::fork::serve_upstream(listener, &token, self.into_source()?)?;
         Ok(address)
     }
 }

@@ -19,7 +19,7 @@ use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
 };
-use sundog_net::fork::{Fetched, Forked, Lookup, Rule, Upstream};
+use sundog_client::fork::{Fetched, Forked, Lookup, Rule, Upstream};
 use sundog_rpc::fork::Scan;
 use sundog_types::lock;
 

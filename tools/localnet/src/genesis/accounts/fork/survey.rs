@@ -16,7 +16,7 @@ use solana_address::Address;
 use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use std::collections::BTreeSet;
-use sundog_platform::clock::unix_ms;
+use sundog_os::clock::unix_ms;
 use sundog_runtime::genesis::{ALPENGLOW_GATE, MAX_FIRST_SLOT};
 use sundog_types::Hash;
 

@@ -1,0 +1,140 @@
+//! One address: its account at each commitment, and its transactions.
+
+use super::row::{PAGE_ROWS, RowBlock};
+use crate::{
+    BankFacts,
+    explorer::forks::{Forks, is_listed_at},
+    view::bank_at,
+};
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use sha2::{Digest as _, Sha256};
+use solana_account::{Account, AccountSharedData, ReadableAccount as _};
+use sundog_ledger::{LedgerError, Page};
+use sundog_node::View;
+use sundog_reports::queries::pages::{AccountPage, AccountState, HistoryPage, Level};
+use sundog_rpc::{BankView, Commitment, decode};
+use sundog_types::{Hash, Pubkey, RpcSlot, Signature};
+
+/// The most bytes of an account's data that are parsed and sent. The hash covers all of them.
+const DATA_BYTES_MAX: usize = 128 << 10;
+
+/// The account at all three commitments.
+pub(super) fn describe(view: &View, address: &Pubkey, may_import: bool) -> AccountPage {
+    let mut seen = Vec::new();
+    let mut states = Vec::new();
+    let mut levels = Vec::new();
+    for commitment in Commitment::ALL {
+        let bank = BankFacts::numbered(bank_at(view, commitment));
+        let account = bank.account(address);
+        let program_data = account
+            .as_ref()
+            .and_then(|account| program_data(&bank, address, account));
+        let found = (account, program_data);
+
+        let index = seen.iter().position(|earlier| *earlier == found).unwrap_or(seen.len());
+        if index == seen.len() {
+            let (account, program_data) = &found;
+            // The hash is enough to show an upgrade, so leave out the code itself.
+            let code = program_data.as_ref().map(|(address, code)| AccountState {
+                data: None,
+                ..state(&bank, address, code)
+            });
+            let own = account.as_ref().map(|account| state(&bank, address, account));
+            states.push(own.map(|own| AccountState {
+                program_data: code.map(Box::new),
+                ..own
+            }));
+            seen.push(found);
+        }
+        levels.push(Level {
+            slot: RpcSlot::new(bank.slot().get()),
+            state: index,
+        });
+    }
+
+    AccountPage {
+        address: address.to_string(),
+        levels,
+        states,
+        reads_latest: view.confirmed.cheats().reads_latest(),
+        may_import,
+        idl: None,
+    }
+}
+
+/// The account with an upgradeable program's code, which is all that an upgrade changes.
+fn program_data(
+    bank: &BankFacts,
+    address: &Pubkey,
+    account: &AccountSharedData,
+) -> Option<(Pubkey, AccountSharedData)> {
+    if !account.executable() || *account.owner() != solana_sdk_ids::bpf_loader_upgradeable::ID {
+        return None;
+    }
+    let address = decode::account(bank, address, account)?["fields"]["programData"]
+        .as_str()?
+        .parse()
+        .ok()?;
+    Some((address, bank.account(&address)?))
+}
+
+fn state(bank: &BankFacts, address: &Pubkey, account: &AccountSharedData) -> AccountState {
+    let data = account.data();
+    let head = &data[..data.len().min(DATA_BYTES_MAX)];
+    let shortened = Account {
+        data: head.to_vec(),
+        owner: *account.owner(),
+        ..Account::default()
+    };
+    AccountState {
+        lamports: account.lamports(),
+        owner: account.owner().to_string(),
+        executable: account.executable(),
+        space: data.len(),
+        data_hash: Hash::new_from_array(Sha256::digest(data).into()).to_string(),
+        data: Some(STANDARD.encode(head)),
+        program_data: None,
+        decoded: decode::account(bank, address, &shortened.into()),
+    }
+}
+
+/// A page of the transactions that name an address, newest first.
+pub(super) fn history(
+    forks: &Forks<'_>,
+    address: &Pubkey,
+    before: Option<Signature>,
+    commitment: Commitment,
+) -> Result<HistoryPage, LedgerError> {
+    let is_listed = |slot| {
+        slot >= forks.timeline.first_slot()
+            && forks
+                .standing(slot)
+                .is_ok_and(|standing| is_listed_at(standing, commitment))
+    };
+
+    // One extra record tells whether there is another page.
+    let page = Page {
+        before,
+        until: None,
+        limit: PAGE_ROWS + 1,
+    };
+    let records = forks.ledger.signatures_for_address(address, &page, &is_listed)?;
+
+    let mut rows = Vec::new();
+    for record in records.iter().take(PAGE_ROWS) {
+        let Some(executed) = forks.ledger.transaction_at(record.slot, record.index)? else {
+            continue;
+        };
+        let standing = forks.standing(record.slot)?;
+        let block = RowBlock {
+            number: forks.number(record.slot),
+            standing,
+            time: record.block_time.unwrap_or_default(),
+        };
+        rows.push(block.row(record.index, &executed, Some(address)));
+    }
+    Ok(HistoryPage {
+        rows,
+        has_older: records.len() > PAGE_ROWS,
+    })
+}

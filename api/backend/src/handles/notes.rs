@@ -1,0 +1,135 @@
+//! Recent events and transaction steps, for the dashboard and `sundog trace`. The node writes them without ever blocking.
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex},
+};
+use sundog_gulfstream::Mark;
+use sundog_node::{Effect, Observer};
+use sundog_os::{clock::unix_ms, usage::Gauge};
+use sundog_reports::telemetry::{About, Failures, Journal, Note};
+use sundog_types::Pubkey;
+
+/// The most events that are kept: about three minutes of a three-node cluster, in half a megabyte.
+const NOTES_MAX: usize = 4_096;
+/// The most transaction steps that are kept, in 7 MB. A transaction has three or four. The oldest are evicted.
+const MARKS_MAX: usize = 1 << 17;
+
+/// A node's recent history.
+pub struct Notes {
+    /// Events, such as blocks and votes.
+    pub journal: Journal,
+    /// The steps of transactions through Gulf Stream, oldest first.
+    pub marks: VecDeque<Mark>,
+    /// Transactions that were rejected, dropped, or failed in a block.
+    pub failures: Failures,
+    /// Measures the process's CPU and memory when the dashboard asks.
+    pub gauge: Gauge,
+}
+
+impl Default for Notes {
+    fn default() -> Self {
+        let journal = Journal::new(
+            About {
+                began: unix_ms(),
+                ..About::default()
+            },
+            NOTES_MAX,
+        );
+        Self {
+            journal,
+            marks: VecDeque::new(),
+            failures: Failures::default(),
+            gauge: Gauge::default(),
+        }
+    }
+}
+
+/// Writes [`Notes`] on the node's thread. New entries wait here until the lock is free, and are dropped if too many wait.
+pub struct NoteWriter {
+    observer: Observer,
+    notes: Vec<Note>,
+    marks: Vec<Mark>,
+    failures: Failures,
+    kept: Arc<Mutex<Notes>>,
+}
+
+impl NoteWriter {
+    /// A writer for the node with this identity.
+    #[must_use]
+    pub fn new(identity: &Pubkey, kept: Arc<Mutex<Notes>>) -> Self {
+        Self {
+            observer: Observer::new(identity),
+            notes: Vec::new(),
+            marks: Vec::new(),
+            failures: Failures::default(),
+            kept,
+        }
+    }
+
+    /// Records an effect. It becomes visible when the node publishes its next view.
+    pub fn see(&mut self, unix_ms: u64, effect: &Effect) {
+        self.notes
+            .extend(self.observer.see(unix_ms, effect).take(NOTES_MAX - self.notes.len()));
+        for record in Observer::failures(unix_ms, effect) {
+            self.failures.record(record);
+        }
+
+        let Effect::Publish(view) = effect else { return };
+        self.marks
+            .extend(view.marks.iter().take(MARKS_MAX - self.marks.len()).cloned());
+
+        // If a request holds the lock, try again at the next view.
+        let Ok(mut kept) = self.kept.try_lock() else { return };
+        kept.failures.append(&mut self.failures);
+        for note in self.notes.drain(..) {
+            kept.journal.push(note);
+        }
+        for mark in std::mem::take(&mut self.marks) {
+            if kept.marks.len() == MARKS_MAX {
+                kept.marks.pop_front();
+            }
+            kept.marks.push_back(mark);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_gulfstream::{Step, Trail};
+    use sundog_node::{Event, View};
+    use sundog_sim::{World, WorldConfig};
+    use sundog_types::{Signature, Slot, lock};
+
+    #[test]
+    fn a_reader_never_holds_up_the_node_and_nothing_grows_beyond_its_capacity() {
+        let (mut trail, kept) = (Trail::default(), Arc::<Mutex<Notes>>::default());
+        (0..100).for_each(|_| trail.mark(Signature::default(), Step::Held));
+        let view = World::new(WorldConfig::default()).hosts[0]
+            .observed
+            .view
+            .clone()
+            .expect("a view");
+        let publish = Effect::Publish(Arc::new(View {
+            marks: trail.take(),
+            ..(*view).clone()
+        }));
+        let (mut note_writer, reader) = (NoteWriter::new(&Pubkey::default(), Arc::clone(&kept)), lock(&kept));
+        for _ in 0..=NOTES_MAX {
+            note_writer.see(0, &Effect::Event(Event::CaughtUp { slot: Slot::ZERO }));
+            note_writer.see(0, &publish);
+        }
+        assert_eq!(
+            (note_writer.notes.len(), note_writer.marks.len()),
+            (NOTES_MAX, MARKS_MAX)
+        );
+        drop(reader);
+        (0..2).for_each(|_| note_writer.see(0, &publish));
+        let kept = lock(&kept);
+        assert_eq!(
+            (kept.journal.since(0).notes.len(), kept.marks.len()),
+            (NOTES_MAX, MARKS_MAX)
+        );
+    }
+}

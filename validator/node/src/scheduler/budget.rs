@@ -1,0 +1,67 @@
+//! The time that one batch may take.
+
+use crate::scheduler::time_model::{Estimate, TimeModel, Work};
+use std::time::Duration;
+
+/// A batch aims at this fraction of a slot. That is long enough to spread over several cores, and short enough for votes
+/// and better-paying transactions to get into the same block.
+const BATCHES_PER_SLOT: u32 = 4;
+const BATCH_TIME_MAX: Duration = Duration::from_millis(100);
+/// Below this, a smaller batch saves the followers less than its round trip costs the leader.
+const BATCH_TIME_MIN: Duration = Duration::from_millis(5);
+/// The limit if every transaction uses all that it requests. The next leader waits at least this long for a late block.
+const WORST_TIME_MAX: Duration = Duration::from_millis(400);
+
+/// Decides how many of a queue's transactions go into one batch.
+pub(crate) struct Budget<'a> {
+    model: &'a TimeModel,
+    /// The most that the first item may take, and the most that several may take together.
+    first_max: Duration,
+    total_max: Duration,
+    taken: Option<Estimate>,
+}
+
+impl<'a> Budget<'a> {
+    /// A budget with `left` to go in a slot of this length. If it `may_overrun`, the first item always fits.
+    pub(crate) fn new(model: &'a TimeModel, slot: Duration, left: Duration, may_overrun: bool) -> Self {
+        let target = BATCH_TIME_MAX.min(slot / BATCHES_PER_SLOT);
+        if may_overrun {
+            return Self {
+                model,
+                first_max: Duration::MAX,
+                total_max: target,
+                taken: None,
+            };
+        }
+
+        // The followers start on a batch when the leader has finished it, and need as long again.
+        let total_max = (left / 2).max(BATCH_TIME_MIN).min(left).min(target);
+        Self {
+            model,
+            first_max: left,
+            total_max,
+            taken: None,
+        }
+    }
+
+    /// Adds a transaction, or all transactions of a bundle, if the batch has time for that. Returns whether it has.
+    pub(crate) fn admit(&mut self, item: impl IntoIterator<Item = Work>) -> bool {
+        let mut total = self.taken.unwrap_or_default();
+        for work in item {
+            let Estimate { expected, worst } = self.model.estimate(work);
+            total = Estimate {
+                expected: total.expected + expected,
+                worst: total.worst + worst,
+            };
+        }
+
+        let fits = match self.taken {
+            None => total.expected <= self.first_max,
+            Some(_) => total.expected <= self.total_max && total.worst <= WORST_TIME_MAX,
+        };
+        if fits {
+            self.taken = Some(total);
+        }
+        fits
+    }
+}

@@ -1,0 +1,564 @@
+//! A validator process: its sockets, threads and node, and how it ends.
+
+pub use crate::run::process::{
+    options::{Ending, Options, WhenStranded},
+    supervision::Supervision,
+};
+use crate::{
+    recording::Writer,
+    run::{
+        failover::Failover,
+        peers::{
+            entrypoints::{self, Subscribers},
+            peer_keeper::PeerKeeper,
+        },
+        process::{
+            announcing,
+            remote_control::RemoteControl,
+            startup::{Startup, inherit_tower, sync_bounds},
+            stranding,
+            supervision::Ended,
+            timing,
+            transports::{Limits, Transports},
+            watch::{ThreadGuard, spawn_server},
+        },
+        telemetry::metrics,
+        threads::{
+            driver::StartedNode,
+            readers::{self, ClientConnections, ClientServers, Listeners},
+            recorder,
+            snapshot_taker::SnapshotTaker,
+            storage_thread,
+            workers::{self, Workers},
+            world::World,
+        },
+    },
+};
+use anyhow::{Context as _, bail};
+use solana_signer::Signer as _;
+use std::{path::Path, sync::Arc, thread::JoinHandle, time::Duration};
+use sundog_backend::{
+    NodeChain, NodeHandle,
+    chain::{evidence, tpu},
+    handles::{
+        feed::Feed,
+        lanes::{Lane, Lanes},
+        policies::Policies,
+        shell::Shell,
+    },
+};
+use sundog_client::{admin::RpcService, node_report::NodeReport};
+use sundog_faults::Rules;
+use sundog_ledger::Ledger;
+use sundog_net::{
+    bound::Bound, faults::Faults, ip_echo, quic::Port, registry::PeerRegistry, sockets::Sockets, sync::SyncLimits,
+};
+use sundog_node::{Input, failover::Incumbent, stored};
+use sundog_os::{
+    clock::Clock,
+    cores::Cores,
+    signals::Signals,
+    systemd::{self, Notification},
+};
+use sundog_poh::Recorder;
+use sundog_server::{admin::AdminPort, served::Served};
+use sundog_startup::{
+    bootstrap::joining::{self, ChainChecks},
+    config::Settings,
+};
+use sundog_storage::{
+    files::{self, FileError},
+    known_peers::KnownPeers,
+    ledger_files::dirty,
+    snapshots,
+    store::FjallStore,
+    tower_file::TowerFile,
+    unflushed,
+};
+use sundog_types::sign::Verifier;
+use tokio::{
+    runtime::{Handle, Runtime},
+    sync::{mpsc, watch},
+};
+
+/// How long each QUIC port may take to tell its peers that we are shutting down.
+const QUIC_CLOSE_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// How long tasks may take to end with the process.
+const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How often free memory is returned to the system.
+const TRIM_MEMORY_EVERY: Duration = Duration::from_secs(20);
+
+/// Runs a validator until it is told to end.
+///
+/// # Errors
+/// If a file or port is not available, a thread fails, or the node stops itself for safety.
+pub fn run(settings: &Settings, supervision: &Supervision, options: &Options) -> anyhow::Result<Ending> {
+    crate::log_to_stderr(crate::logging::VALIDATOR_FILTER);
+    workers::start_shared_pool(settings.workers.unwrap_or(0))?;
+
+    let network_threads = Cores::detect().network_threads();
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(network_threads)
+        .enable_all()
+        .build()?;
+    runtime.spawn(trim_memory_periodically());
+
+    let mut readers = None;
+    let ending = runtime.block_on(run_node(settings, supervision, options, &mut readers));
+    if let Some(readers) = readers {
+        readers.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
+    }
+    runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
+    ending
+}
+
+/// Boots the node, starts its threads, and stops them once it is time to end.
+///
+/// The runtime that serves RPC clients is returned through `readers`, because a runtime cannot be shut down from within
+/// another.
+async fn run_node(
+    settings: &Settings,
+    supervision: &Supervision,
+    options: &Options,
+    readers: &mut Option<Runtime>,
+) -> anyhow::Result<Ending> {
+    let faults = open_faults(settings, supervision)?;
+    let supervisor = supervision.listen(&faults)?;
+    let startup = Startup::open(settings, options)?;
+    let ledger_path = startup.ledger_path;
+    let identity = startup.identity.pubkey();
+
+    let preferred = &settings.clone().with_preferred_ports();
+    let sockets = Sockets::bind(
+        settings.into(),
+        preferred.into(),
+        settings.bind_address(),
+        &settings.into(),
+    )?;
+    let bound = sockets.bound()?;
+    let find_address = || options.entrypoints.clone().public_address(settings);
+    let public_address = joining::introduce(settings, &sockets, startup.chain.shred_version, find_address).await?;
+
+    let tower_file = TowerFile::new(ledger_path, &identity);
+    let clock = Clock::start();
+    let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
+    let template = startup.template(bound.advertised(public_address));
+    let mut boot = template.boot(Arc::clone(&startup.identity), startup.voter.clone(), tower_file.load()?);
+    inherit_tower(&mut boot, ledger_path)?;
+    let has_tower = boot.tower.is_some();
+    boot.gossip.known = known_peers.peers().to_vec();
+    boot.gossip.outset_us = Some(known_peers.outset_us());
+
+    let recorder = Recorder::new(boot.recorder());
+    let now = clock.now();
+    let recording = Writer::begin(ledger_path, settings.record_mib(), &options.build, &mut boot, now)?;
+    let signer = boot.signer();
+    let (node, effects) = boot.start(signer, now)?;
+    startup.check_tower(has_tower, node.slots().root_bank())?;
+
+    // The root may predate a key rotation, so a voter with a tower counts as voting too.
+    let role = if Incumbent(&node).votes() || (has_tower && startup.voter.is_some()) {
+        "voting"
+    } else {
+        "following"
+    };
+    tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
+
+    let readers = readers
+        .insert(readers::runtime(Policies::of(node.slots().root_bank()))?)
+        .handle();
+    let (lanes, ends) = Lanes::new();
+    let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
+    let shell = Shell {
+        verifier: Arc::new(verifier),
+        ..Shell::new(clock, lanes, faults)
+    };
+
+    let RemoteControl { report, port } = RemoteControl::open(&startup, &shell, bound.clone())?;
+    let (failover, requests) = Failover::new(&startup, template, tower_file, port);
+    let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
+    let admin = AdminPort::open(ledger_path, service, requests).await;
+    let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
+
+    let registry = Arc::new(PeerRegistry::new(
+        clock,
+        settings.max_peers,
+        settings.entrypoint_addresses(),
+    ));
+    let timing = timing::measure(settings, node.slots().root_bank());
+    let node = StartedNode {
+        node,
+        effects,
+        ends,
+        recording,
+        failover,
+        timing,
+        leads_without_vote: !settings.wait_for_vote(),
+    };
+    let components = Components {
+        node,
+        registry,
+        known_peers,
+        recorder,
+        report,
+    };
+    let (mut running, failed) = components.start(startup, shell.clone(), sockets, readers)?;
+
+    if let Some(directory) = ledger_path.parent()
+        && let Err(error) = publish_addresses(directory, &bound)
+    {
+        tracing::warn!(%error, "the addresses are only available in this log");
+    }
+    if let Some(file) = settings.started_file.as_deref()
+        && let Err(error) = unflushed::write_whole(file, &[])
+    {
+        tracing::error!(%error, "cannot create the file that tells a script that this node has started");
+    }
+
+    let ended = tokio::select! {
+        ended = wait_for_end(supervisor, &mut running.stop, failed) => ended.map(|()| Ending::Requested),
+        peers = stranding::wait(settings, options, &shell, identity) => Ok(Ending::Stranded(peers)),
+        never = announcing::follow(&shell) => match never {},
+    };
+
+    // A stranded node starts again in this process, and systemd would kill a process that has reported `Stopping`.
+    if !matches!(ended, Ok(Ending::Stranded(_))) {
+        let _ = systemd::notify(Notification::Stopping);
+    }
+    drop(admin);
+    running.end().await;
+
+    // A node that flushes in the background clears the dirty marker after its last flush.
+    if ended.is_ok() && !settings.wait_for_disk() && dirty::is_marked(ledger_path) {
+        bail!("the last writes did not reach the disk; see the log, and check the ledger directory's disk");
+    }
+    ended
+}
+
+/// Writes `addresses.json` beside the ledger. That directory is the user's, and may have another file of that name.
+fn publish_addresses(directory: &Path, bound: &Bound) -> Result<(), FileError> {
+    let path = directory.join("addresses.json");
+    files::check_replaceable(std::slice::from_ref(&path), r#""serve_repair":"#)?;
+    unflushed::write_json(&path, bound)
+}
+
+/// Sets up fault injection, which is off unless the settings enable it.
+fn open_faults(settings: &Settings, supervision: &Supervision) -> anyhow::Result<Faults> {
+    match (&supervision.fault_rules, settings.faults()) {
+        (None, false) => Ok(Faults::off()),
+        (Some(_), false) => bail!("fault rules were given but fault injection is off; also pass --faults true"),
+        (None, true) => Ok(Faults::on(&Rules::default())?),
+        (Some(rules), true) => Ok(Faults::on(&Rules::read(rules)?)?),
+    }
+}
+
+/// Receives the errors of threads and servers. The first one ends the process.
+type Failures = mpsc::Receiver<anyhow::Error>;
+
+async fn wait_for_end(
+    supervisor: Ended,
+    stop: &mut mpsc::Receiver<String>,
+    mut failed: Failures,
+) -> anyhow::Result<()> {
+    let mut signals = Signals::listen().context("cannot listen for signals")?;
+    tokio::select! {
+        () = signals.next() => Ok(()),
+        () = supervisor.wait() => Ok(()),
+        Some(why) = stop.recv() => Err(anyhow::anyhow!(why)),
+        Some(error) = failed.recv() => Err(error),
+    }
+}
+
+/// The booted node, and the state that its threads and servers take over.
+struct Components {
+    node: StartedNode,
+    registry: Arc<PeerRegistry>,
+    known_peers: KnownPeers,
+    recorder: Recorder,
+    report: NodeReport,
+}
+
+/// The running threads, and the handles that stop them.
+struct Running {
+    stop: mpsc::Receiver<String>,
+    store: Arc<FjallStore>,
+    feed: Feed,
+    lanes: Lanes,
+    quic: Vec<Port>,
+    node: JoinHandle<()>,
+    storage: JoinHandle<()>,
+    known_peers: PeerKeeper,
+    clients: ClientConnections,
+}
+
+impl Running {
+    /// Ends the node, tells its peers, and ends the storage thread once its last write is durable.
+    async fn end(self) {
+        // Threads that wait for an unreadable ledger never end.
+        if self.store.has_failed() {
+            return;
+        }
+
+        self.feed.close();
+        self.clients.close();
+        self.lanes.close();
+        let _ = self.node.join();
+
+        // The ports start closing now, so that peers are told while the last writes finish.
+        for port in &self.quic {
+            port.close();
+        }
+        let _ = self.storage.join();
+        self.known_peers.end().await;
+
+        for port in &self.quic {
+            port.closed(QUIC_CLOSE_TIMEOUT).await;
+        }
+        self.clients.closed().await;
+    }
+}
+
+impl Components {
+    /// Starts every thread and server. `readers` is the runtime that serves RPC clients.
+    fn start(
+        mut self,
+        mut startup: Startup<'_>,
+        shell: Shell,
+        sockets: Sockets,
+        readers: &Handle,
+    ) -> anyhow::Result<(Running, Failures)> {
+        let Startup {
+            settings,
+            chain,
+            options,
+            ..
+        } = startup;
+        let store = Arc::clone(&startup.store);
+        let lanes = shell.lanes.clone();
+        let feed = Feed::new(startup.identity.pubkey());
+        let (stop, stopped) = mpsc::channel(1);
+        let (fail, failed) = mpsc::channel(4);
+        let guard = |name| ThreadGuard::new(name, feed.clone(), fail.clone());
+
+        let disk = startup.disk.clone();
+        let tower_file = Arc::clone(&self.node.failover.tower_file);
+        let (writes, storage) =
+            storage_thread::start(Arc::clone(&store), tower_file, shell.clone(), disk, guard("storage"))?;
+
+        let direct_votes = startup.genesis.consensus().sends_votes_directly();
+        let limits = transport_limits(settings, &self.registry);
+        // A node that forks another cluster diverts its TPU before it listens, so that no packet gets past.
+        let diverted_tpu = if settings.fork_source.is_some() {
+            Some(lanes.divert_tpu())
+        } else {
+            None
+        };
+        let Transports {
+            udp,
+            turbine,
+            tpu,
+            votes,
+            sync,
+            quic,
+        } = Transports::open(&shell, &startup.identity, &sockets, direct_votes, limits)?;
+        self.node.failover.quic.clone_from(&quic);
+
+        let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || guard("work"))?;
+        let recorder = recorder::start(
+            self.recorder,
+            shell.clock,
+            lanes.clone(),
+            guard("Proof of History"),
+            shell.faults.clone(),
+        )?;
+
+        let (entrypoint_sender, entrypoint_receiver) = watch::channel(settings.entrypoint_addresses());
+        let world = World {
+            shell: shell.clone(),
+            workers,
+            recorder,
+            storage: writes,
+            udp,
+            turbine,
+            tpu,
+            votes,
+            sync,
+            registry: Arc::clone(&self.registry),
+            feed: feed.clone(),
+            stop,
+            pause_file: options.pause_file.clone(),
+            entrypoints: entrypoint_receiver,
+        };
+
+        let ledger = Ledger::new(Arc::<FjallStore>::clone(&store));
+        replay_stored_blocks(&ledger, &lanes)?;
+        end_on_failure(&store, fail.clone());
+
+        // The streams subscribe before the node runs, so that they miss no event.
+        let node_chain = open_chain(&mut startup, &shell, ledger, &feed).with_registry(Arc::clone(&self.registry));
+        let servers = start_api_tasks(startup, &shell, node_chain, &feed, readers);
+        if let Some(arrivals) = diverted_tpu {
+            tpu::start(&servers.chain, arrivals)?;
+        }
+        let node = spawn_node(world, self.node, guard("node"))?;
+
+        let chain_checks = ChainChecks::start(&settings.entrypoint_addresses(), chain, &fail, &shell.faults);
+        let subscribers = Subscribers {
+            node: entrypoint_sender,
+            registry: self.registry,
+            chain_checks,
+        };
+        tokio::spawn(entrypoints::follow(
+            options.entrypoints.clone(),
+            shell.clone(),
+            subscribers,
+        ));
+        let known_peers = PeerKeeper::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
+
+        let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
+        spawn_server(
+            &fail,
+            "IP echo",
+            ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)),
+        );
+
+        let servers = ClientServers {
+            grpc: sockets.grpc,
+            ..servers
+        };
+        let Sockets {
+            rpc,
+            websocket,
+            metrics,
+            ..
+        } = sockets;
+        let listeners = Listeners {
+            rpc,
+            websocket,
+            metrics,
+            has_supervisor_rpc: options.has_supervisor_rpc,
+            starting_file: options.starting_file.clone(),
+            report: Some(self.report),
+        };
+        let clients = servers.start(settings, listeners, readers, &fail)?;
+
+        let running = Running {
+            stop: stopped,
+            store,
+            feed,
+            lanes,
+            quic,
+            node,
+            storage,
+            known_peers,
+            clients,
+        };
+        Ok((running, failed))
+    }
+}
+
+fn spawn_node(world: World, node: StartedNode, guard: ThreadGuard) -> std::io::Result<JoinHandle<()>> {
+    std::thread::Builder::new().name("node".into()).spawn(move || {
+        world.drive(node);
+        drop(guard);
+    })
+}
+
+/// The node as RPC clients see it. Moves the faucet's key out of `startup`.
+fn open_chain(startup: &mut Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed) -> NodeChain {
+    let node = NodeHandle::new(shell, feed.new_view());
+    NodeChain::open(node, startup.chain, feed.identity, ledger, startup.faucet.take())
+        .with_snapshots(snapshots::directory(startup.ledger_path))
+        .with_genesis(&startup.genesis)
+        .with_feed(feed)
+        .hiding_forks(startup.options.hides_forks)
+        .with_remote_faucet(startup.settings.faucet_address.clone().map(String::from))
+        .signing_any_airdrop(startup.options.signs_any_airdrop)
+        .with_fork(startup.settings.fork_source.clone())
+}
+
+/// Starts the tasks that follow the node for RPC clients, and returns the state that their servers need.
+fn start_api_tasks(
+    startup: Startup<'_>,
+    shell: &Shell,
+    chain: NodeChain,
+    feed: &Feed,
+    runtime: &Handle,
+) -> ClientServers {
+    let Startup {
+        settings,
+        ledger_path,
+        genesis,
+        ..
+    } = startup;
+    let snapshots = snapshots::directory(ledger_path);
+    let ledger = chain.ledger_history().ledger.clone();
+    let chain = Arc::new(chain);
+    let files = Arc::new(Served::new(genesis.encode(), snapshots.clone(), shell.faults.clone()));
+    let sources = metrics::Sources::new(shell.clone(), ledger, startup.disk, ledger_path.to_owned());
+
+    runtime.spawn(evidence::publish_checkpoints(
+        Arc::clone(&chain),
+        ledger_path.join(snapshots::CHECKPOINT_FILE),
+    ));
+    let taker = SnapshotTaker::new(
+        snapshots,
+        settings.snapshot_interval_slots(),
+        shell.clone(),
+        chain.clone(),
+    );
+    runtime.spawn(taker.skipping_when_idle(settings).run());
+    runtime.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
+
+    ClientServers {
+        chain,
+        files,
+        grpc: None,
+        feed: feed.clone(),
+        sources,
+    }
+}
+
+/// Ends the process once its ledger cannot be read.
+fn end_on_failure(store: &FjallStore, fail: mpsc::Sender<anyhow::Error>) {
+    store.on_failure(move |why| {
+        let _ = fail.try_send(anyhow::anyhow!(why.to_owned()));
+    });
+}
+
+/// Hands the stored blocks above the root to the node, which replays them.
+fn replay_stored_blocks(ledger: &Ledger, lanes: &Lanes) -> anyhow::Result<()> {
+    for shreds in stored(ledger)? {
+        lanes.offer(Lane::Consensus, Input::Stored { shreds });
+    }
+    Ok(())
+}
+
+fn transport_limits(settings: &Settings, registry: &Arc<PeerRegistry>) -> Limits {
+    Limits {
+        sync: sync_limits(settings),
+        registry: Arc::clone(registry),
+        shreds_over_udp: settings.shreds_over_udp(),
+    }
+}
+
+/// The bulk sync bounds that the transport enforces.
+fn sync_limits(settings: &Settings) -> SyncLimits {
+    let bounds = sync_bounds(settings);
+    SyncLimits {
+        frame_bytes_max: bounds.frame_bytes_max,
+        per_address_max: bounds.connections_per_address,
+        ..SyncLimits::default()
+    }
+}
+
+/// Returns freed memory to the operating system, so that the process shrinks after a burst of load.
+async fn trim_memory_periodically() {
+    let mut interval = tokio::time::interval(TRIM_MEMORY_EVERY);
+    loop {
+        interval.tick().await;
+        let _ = tokio::task::spawn_blocking(sundog_os::kernel::memory::trim).await;
+    }
+}

@@ -57,6 +57,10 @@ impl Operator {
         self.send_line(address, identity, &line)
     }
 
+    /// Sends a request that is already encoded, without checking it.
+    ///
+    /// # Errors
+    /// If the node cannot be reached, has another identity, or refuses the request.
     pub fn send_line(&self, address: SocketAddr, identity: &Pubkey, line: &[u8]) -> Result<Accepted, OrderError> {
         let unreachable = |source| OrderError::Unreachable { address, source };
         let stream = self.connect(address).map_err(unreachable)?;

@@ -11,7 +11,8 @@ use sundog_localnet::flags::{Flag, table::Value};
 /// The commands that print the messages of a folder. The first match counts. A file under `tools/cli/src/commands/` also
 /// belongs to the command of its name.
 const PRINTED_BY: &[(&str, &str)] = &[
-    ("tools/localnet/src/console/remote/", "console"),
+    ("tools/console/src/remote/", "console"),
+    ("tools/console/", "localnet"),
     ("tools/localnet/", "localnet"),
     ("tools/runner/src/coverage/", "coverage"),
     ("tools/runner/src/compare/", "compare"),

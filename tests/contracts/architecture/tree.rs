@@ -117,9 +117,14 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
         "chain/types validator/io/platform validator/io/net validator/views/telemetry validator/views/queries",
     ),
     (
+        "tools/console",
+        Io::Yes,
+        "chain/types chain/idl api/rpc tools/debug validator/io/net validator/io/storage validator/io/platform validator/views/telemetry validator/faults validator/views/watch tools/terminal validator/views/queries",
+    ),
+    (
         "tools/localnet",
         Io::Yes,
-        "poh chain/ api/rpc tools/debug validator/io/net validator/io/storage validator/io/platform validator/views/telemetry validator/faults validator/views/watch tools/scenario tools/terminal tools/gateway validator/views/queries",
+        "poh chain/ api/rpc tools/debug validator/io/net validator/io/storage validator/io/platform validator/views/telemetry validator/faults tools/scenario tools/terminal tools/console tools/gateway validator/views/queries",
     ),
     (
         "tools/gateway",
@@ -129,12 +134,12 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
     (
         "tools/runner",
         Io::Yes,
-        "chain/types validator/views/queries tools/debug validator/io/net validator/io/storage tools/terminal tools/gateway tools/localnet api/rpc",
+        "chain/types validator/views/queries tools/debug validator/io/net validator/io/storage tools/terminal tools/gateway tools/console tools/localnet api/rpc",
     ),
     (
         "tools/bench",
         Io::Yes,
-        "protocols chain/ validator/ tools/terminal tools/localnet tools/scenario tools/sim api/rpc",
+        "protocols chain/ validator/ tools/terminal tools/console tools/localnet tools/scenario tools/sim api/rpc",
     ),
     ("tools/cli", Io::Yes, "protocols chain/ api/ validator/ tools/"),
     ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),

@@ -272,7 +272,7 @@ fn a_reset_leaves_nothing_of_the_nodes_and_saves() {
     }
 
     let directory = place.directory.path().join("net");
-    sundog_localnet::directory::reset(&sundog_localnet::Layout::new(&directory)).expect("a reset");
+    sundog_localnet::directory::reset(&sundog_console::Layout::new(&directory)).expect("a reset");
     assert_eq!(
         Vec::from_iter(
             paths_in(&directory, DEPTH)

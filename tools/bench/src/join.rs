@@ -9,7 +9,8 @@ use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
 };
-use sundog_localnet::{Cluster, OwnLocalnet};
+use sundog_console::cluster::Cluster;
+use sundog_localnet::OwnLocalnet;
 use sundog_net::client::Client;
 use sundog_platform::{
     kernel::process::{self, Signal},

@@ -6,8 +6,12 @@
 use crate::{query::member::directory, spellings};
 use clap::{Arg, Command, Subcommand as _};
 use std::{ffi::OsString, path::PathBuf};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, hosts::ConsoleInfo},
+    control,
+};
 use sundog_faults::{End, Order, notation};
-use sundog_localnet::{Cluster, Layout, console::control, directory::hosts::ConsoleInfo};
 
 /// Makes the grammar of all commands accept host names, if the `arguments` give a fault command to a console.
 pub(crate) fn accepted_by(command: Command, arguments: &[OsString]) -> Command {
@@ -89,7 +93,7 @@ fn numbered_groups(text: &str, read: &impl Fn(&str) -> Result<usize, String>) ->
 mod tests {
     use super::*;
     use clap::FromArgMatches as _;
-    use sundog_localnet::directory::hosts::Host;
+    use sundog_console::cluster::hosts::Host;
 
     fn order(line: &str) -> String {
         let hosts = ["paris", "tokyo", "votes", "node-0", "lab", "lab"];

@@ -32,10 +32,8 @@ use commands::{
     monitor, poh, replay, scenario, sim, stake, surfpool, tower, trace, turbine, validator,
 };
 use std::process::ExitCode;
-use sundog_localnet::{
-    events::{self, Event, Problem},
-    ports::relay,
-};
+use sundog_console::events::{self, Event, Problem};
+use sundog_localnet::ports::relay;
 use sundog_terminal::{invocation::Invocation, say, tell};
 use sundog_types::kernel::Cpu;
 use sundog_types::quote::scrub;

@@ -4,7 +4,8 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{Arg, Args as _, Command};
 use std::path::Path;
 use sundog_config::Settings;
-use sundog_localnet::directory::setups::{self, check_is_free};
+use sundog_console::cluster::setup::Settings as NodeSettings;
+use sundog_localnet::directory::setups::check_is_free;
 use sundog_terminal::invocation::{meant, parse};
 
 /// The kinds of value that name nothing outside the node: no file, host or key.
@@ -25,9 +26,9 @@ pub(crate) enum Origin {
 pub(crate) fn resolve<'a>(
     given: impl IntoIterator<Item = (&'a str, &'a str)>,
     origin: Origin,
-) -> anyhow::Result<setups::Settings> {
+) -> anyhow::Result<NodeSettings> {
     let command = Settings::augment_args(Command::new("settings"));
-    let mut settings = setups::Settings::new();
+    let mut settings = NodeSettings::new();
     let mut flags = Vec::new();
     for (written, value) in given {
         let key = written.trim().trim_start_matches('-').to_lowercase().replace('_', "-");

@@ -1,6 +1,5 @@
 //! Feeds what a localnet's nodes execute to a [`Collector`], for `sundog coverage` and `SBF_TRACE_DIR`.
 
-use crate::{Cluster, ClusterNode, Layout, nodes::Server};
 use anyhow::Context as _;
 use std::{
     collections::BTreeMap,
@@ -11,6 +10,11 @@ use std::{
     },
     thread::JoinHandle,
     time::Duration,
+};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+    nodes::Server,
 };
 use sundog_debug::coverage::Collector;
 use sundog_terminal::invocation::meant;

@@ -1,12 +1,12 @@
-//! Starts a localnet as processes, and has the console that watches and commands any cluster.
+//! Starts a localnet as processes, and supervises them.
 //!
 //! This crate is internal, and offers no API of its own.
 //!
 //! # Design
 //!
 //! Begin with [`start()`]. It resolves the [`flags`] into a [`spec`], prepares the [`directory`] and the [`ports`], and
-//! runs the [`supervisor`]. That owns the processes, and embeds the [`console`], which watches and commands nodes. The
-//! console also runs alone, for a cluster whose processes an engine owns.
+//! runs the [`supervisor`]. That owns the processes, and embeds [`sundog_console`], which watches and commands the
+//! nodes.
 //!
 //! ```text
 //!   supervisor -- starts --> sundog validator (one process per node; killed if the supervisor dies)
@@ -22,33 +22,22 @@
 //! The node's code.
 
 mod agave_lines;
-mod clock_shift;
 pub mod collecting;
-pub mod console;
-pub mod debugging;
 pub mod directory;
 pub mod embedded;
-pub mod events;
 pub mod flags;
 pub mod genesis;
-pub mod nodes;
 pub mod ports;
 pub mod predecessor;
 pub mod process_group;
-pub mod recording;
 pub mod spec;
 pub mod staking;
 mod start;
 pub mod supervisor;
 #[cfg(test)]
 mod tests;
-pub mod transfer;
 
-pub use directory::{
-    cluster::{Cluster, ClusterNode},
-    continues,
-    layout::Layout,
-};
+pub use directory::continues;
 pub use embedded::{
     conditions::{AnchorSetup, open_gateway},
     hosted,
@@ -61,4 +50,4 @@ pub use flags::{
     test_validator::{is_called_as, is_called_as_test_validator},
 };
 pub use start::start;
-pub use supervisor::{interrupt::Interrupt, launcher::STARTING_VARIABLE, ledgers::Ledgers};
+pub use supervisor::{launcher::STARTING_VARIABLE, ledgers::Ledgers};

@@ -3,8 +3,9 @@
 //! A script signals the owner of the RPC port, and starts the next validator in its next line. Agave's one process is gone
 //! by then, but our nodes are still flushing their ledgers.
 
-use crate::{Cluster, Interrupt, Layout, StartArgs, console::control, spec};
+use crate::{StartArgs, spec};
 use std::time::{Duration, Instant};
+use sundog_console::{Interrupt, Layout, cluster::Cluster, control};
 use sundog_net::client::Client;
 
 /// How long a signal may take to close a port. A start beside a localnet that goes on is refused this much later.

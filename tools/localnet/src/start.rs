@@ -1,15 +1,14 @@
 //! What `./localnet.sh` runs.
 
 use crate::{
-    Interrupt, Ledgers, StartArgs, debugging,
-    directory::{self, Claim},
-    events::Event,
+    Ledgers, StartArgs, directory,
     flags::environment::Environment,
     ports::Ports,
     predecessor,
     spec::{LocalnetSpec, Output},
     supervisor::{frontend::Frontend, launcher::Launcher, localnet::Localnet, registry::Registry, session::Session},
 };
+use sundog_console::{Interrupt, debugging, events::Event};
 use sundog_terminal::live;
 
 /// Starts a localnet, and runs it until it is told to stop.
@@ -22,7 +21,7 @@ pub fn start(args: StartArgs, environment: &Environment, ledgers: &dyn Ledgers) 
     let LocalnetSpec { chain, fork, run } = LocalnetSpec::resolve(args, environment, &interrupt)?;
 
     // Take what another program may hold before erasing anything, so that a busy port never costs a ledger.
-    let claim = Claim::take(&run.layout, &interrupt)?;
+    let claim = directory::claim(&run.layout, &interrupt)?;
     let ports = Ports::reserve(&run.ports, &run.layout.dir)?;
     let (frontend, requests) = Frontend::open(&run)?;
     let warn = |line: &str| frontend.terminal.warn(line);

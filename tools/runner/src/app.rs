@@ -8,7 +8,8 @@ use std::{
     process::{Child, Command, ExitStatus},
     time::{Duration, Instant},
 };
-use sundog_localnet::{Interrupt, process_group::ProcessGroup};
+use sundog_console::Interrupt;
+use sundog_localnet::process_group::ProcessGroup;
 
 /// How much of the end of the app's output is kept.
 const OUTPUT_BYTES_MAX: u64 = 16 * 1024;

@@ -2,8 +2,8 @@
 //! faults that no seed explains.
 
 use std::time::{Duration, Instant};
+use sundog_console::{Interrupt, cluster::Cluster};
 use sundog_gateway::fault::{Fault, Kind};
-use sundog_localnet::{Cluster, Interrupt};
 use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_terminal::tell;

@@ -15,12 +15,12 @@ use crate::{
 };
 use anyhow::ensure;
 use std::{path::Path, process::ExitCode};
+use sundog_console::Interrupt;
 use sundog_gateway::{
     Profile,
     fault::{Fault, Kind},
     plan::Plan,
 };
-use sundog_localnet::Interrupt;
 use sundog_queries::text::counted;
 use sundog_terminal::{invocation::meant, say, tell};
 

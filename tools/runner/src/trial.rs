@@ -18,13 +18,13 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+use sundog_console::Interrupt;
 use sundog_gateway::{
     fault::Kind,
     journal::{Event, Record},
     plan::Plan,
     scope::Scope,
 };
-use sundog_localnet::Interrupt;
 use sundog_terminal::invocation::meant;
 
 /// How long a blockhash lasts on the test validator: 150 blocks of 400 ms.

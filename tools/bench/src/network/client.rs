@@ -6,7 +6,7 @@ use serde::Serialize;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, time::Duration};
-use sundog_localnet::Interrupt;
+use sundog_console::Interrupt;
 use sundog_scenario::{Level, Sending, Stage};
 use sundog_telemetry::NoteKind;
 use sundog_types::{Hash, Signature, payments};

@@ -12,7 +12,8 @@ use counters::Counters;
 use serde::Serialize;
 use sizes::Sweep;
 use std::{fmt, path::PathBuf, time::Duration};
-use sundog_localnet::{Cluster, Layout, OwnLocalnet};
+use sundog_console::{Layout, cluster::Cluster};
+use sundog_localnet::OwnLocalnet;
 use sundog_terminal::{say, say_json};
 use sundog_types::compact::CompactSort;
 

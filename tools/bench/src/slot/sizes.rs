@@ -9,7 +9,8 @@ use std::{
     path::PathBuf,
     time::{Duration, Instant},
 };
-use sundog_localnet::{Cluster, OwnLocalnet};
+use sundog_console::cluster::Cluster;
+use sundog_localnet::OwnLocalnet;
 use sundog_terminal::tell;
 
 /// The clusters to measure, one after another.

@@ -3,7 +3,7 @@
 use super::counters::block_height;
 use anyhow::{Context as _, bail, ensure};
 use std::process::Command;
-use sundog_localnet::ClusterNode;
+use sundog_console::cluster::ClusterNode;
 
 const SECONDS: &str = "5";
 

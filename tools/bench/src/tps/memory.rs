@@ -6,7 +6,7 @@ use std::{
     fmt,
     time::{Duration, Instant},
 };
-use sundog_localnet::ClusterNode;
+use sundog_console::cluster::ClusterNode;
 use sundog_net::{client::Client, scrape};
 use sundog_platform::usage::memory_bytes;
 use sundog_types::compact::{CompactCollect, CompactSort};

@@ -6,7 +6,7 @@ use std::{
     fmt,
     time::{Duration, Instant},
 };
-use sundog_localnet::ClusterNode;
+use sundog_console::cluster::ClusterNode;
 use sundog_terminal::say;
 
 const MINUTE: Duration = Duration::from_secs(60);

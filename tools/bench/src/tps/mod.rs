@@ -36,7 +36,11 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use sundog_localnet::{Cluster, ClusterNode, Layout, OwnLocalnet};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+};
+use sundog_localnet::OwnLocalnet;
 use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_storage::files;

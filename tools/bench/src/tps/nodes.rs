@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 use std::{collections::BTreeMap, time::Duration};
+use sundog_console::cluster::ClusterNode;
 use sundog_gulfstream::DropReason;
-use sundog_localnet::ClusterNode;
 use sundog_net::{
     client::Client,
     scrape::{self, stage_counts},

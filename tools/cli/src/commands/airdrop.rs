@@ -6,7 +6,8 @@ use clap::Args;
 use serde_json::json;
 use solana_address::Address;
 use std::{path::PathBuf, time::Duration};
-use sundog_localnet::{Cluster, Layout, genesis::accounts, ports::RPC_PORT, transfer};
+use sundog_console::{Layout, cluster::Cluster, transfer};
+use sundog_localnet::{genesis::accounts, ports::RPC_PORT};
 use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_terminal::{progress, say, say_json};
@@ -53,7 +54,7 @@ fn amount(text: &str) -> Result<Sol, String> {
 impl AirdropArgs {
     fn recipient(&self) -> anyhow::Result<Address> {
         if let Some(named) = self.recipient.as_ref().or(self.keypair.as_ref()) {
-            return accounts::address(named);
+            return sundog_console::address(named);
         }
         accounts::wallet(std::env::home_dir().as_deref(), self.config.as_deref())?.context(
             "the Solana CLI has no usable wallet; pass an address after the amount, or create a wallet with \

@@ -3,10 +3,8 @@
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use std::{env, ffi::OsString, path::Path, process::Command};
-use sundog_localnet::{
-    genesis::workspace::{self, MANIFEST},
-    stand_in,
-};
+use sundog_console::workspace::{self, MANIFEST};
+use sundog_localnet::stand_in;
 use sundog_terminal::invocation;
 
 /// Arguments of `sundog anchor`.

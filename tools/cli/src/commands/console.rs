@@ -10,11 +10,11 @@ use std::{
 };
 use sundog_bootstrap::{entrypoints::look_up, spy::Spy};
 use sundog_config::entrypoints::Entrypoint;
-use sundog_localnet::{
+use sundog_console::{
     Layout,
-    console::remote::{self, ConsoleSpec, Contact, GossipView},
-    directory::search::USUAL_DIR,
+    remote::{self, ConsoleSpec, Contact, GossipView},
 };
+use sundog_localnet::directory::{ownership, search::USUAL_DIR};
 use sundog_terminal::invocation::{Invocation, meant};
 use sundog_types::lock;
 
@@ -74,6 +74,7 @@ pub(crate) fn run(args: ConsoleArgs) -> anyhow::Result<()> {
     let spec = ConsoleSpec {
         called: Invocation::of_this_process().in_directory(elsewhere),
         layout,
+        is_localnet: ownership::is_localnet,
         operator_key: args.operator_key,
         faucet: args.faucet,
         bind_address: args.bind_address,

@@ -5,7 +5,7 @@ use anyhow::{Context as _, anyhow};
 use clap::Args;
 use serde::Serialize;
 use std::path::PathBuf;
-use sundog_localnet::{Cluster, Layout};
+use sundog_console::{Layout, cluster::Cluster};
 use sundog_queries::{
     features::{FeatureReport, GateState, Moment, SlotTimeChange},
     query,

@@ -9,14 +9,15 @@ use std::{
     path::{Path, PathBuf},
     time::Duration,
 };
+use sundog_console::staking::StakedValidator;
 use sundog_localnet::{
     flags::{
         chain_settings::{self, ClockRule, SettingsArgs},
         feature_choice::FeatureArgs,
     },
     genesis::{
-        AuthorizedVoter, Founder, GenesisPlan, InflationKind,
-        accounts::{self, AccountArgs, Console},
+        AuthorizedVoter, GenesisPlan, InflationKind,
+        accounts::{AccountArgs, Console},
         epoch_slots, outside_stake, pace, stake_authority,
     },
 };
@@ -148,7 +149,11 @@ pub(crate) fn run(args: &GenesisArgs) -> anyhow::Result<()> {
         .warn_of_missing_syscalls(&plan.features)
         .into_iter()
         .for_each(tell);
-    let authority = args.stake_authority.as_deref().map(accounts::address).transpose()?;
+    let authority = args
+        .stake_authority
+        .as_deref()
+        .map(sundog_console::address)
+        .transpose()?;
     let genesis = match kept(args, &plan, authority)? {
         Some(genesis) => genesis,
         None => {
@@ -211,7 +216,7 @@ fn kept(args: &GenesisArgs, plan: &GenesisPlan, authority: Option<Address>) -> a
     }
 }
 
-pub(super) fn founder(text: &str) -> anyhow::Result<Founder> {
+pub(super) fn founder(text: &str) -> anyhow::Result<StakedValidator> {
     let parts: Vec<&str> = text.split(',').map(str::trim).collect();
     let [identity, vote, sol] = parts[..] else {
         bail!(
@@ -223,7 +228,7 @@ pub(super) fn founder(text: &str) -> anyhow::Result<Founder> {
         .parse::<Sol>()
         .map_err(|why| anyhow!("--validator {text}: {why}"))?
         .lamports();
-    Ok(Founder {
+    Ok(StakedValidator {
         identity: files::read_keypair(Path::new(identity))?,
         vote: files::read_keypair(Path::new(vote))?,
         stake,

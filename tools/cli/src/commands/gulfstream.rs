@@ -4,7 +4,7 @@ use crate::{printer::print_page, query::nodes::Target};
 use anyhow::Context as _;
 use clap::Args;
 use serde_json::{Value, json};
-use sundog_localnet::nodes::Nodes;
+use sundog_console::nodes::Nodes;
 use sundog_queries::{
     Reply,
     gulfstream::{Forwards, GulfStreamReport, Totals, Window},

@@ -4,9 +4,8 @@ use crate::query::member;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use std::{cell::OnceCell, net::SocketAddr, path::PathBuf};
-use sundog_localnet::{
-    Layout, console::control, ports::RPC_PORT, recording::ASK_EVERY, supervisor::interrupt::Interrupt,
-};
+use sundog_console::{Interrupt, Layout, control, recording::ASK_EVERY};
+use sundog_localnet::ports::RPC_PORT;
 use sundog_net::{
     client::Client,
     page::{FOREIGN_HOST, Remote, Source, Stock},

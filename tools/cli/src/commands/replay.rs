@@ -9,8 +9,8 @@ use std::{
     path::{Path, PathBuf},
     process::ExitCode,
 };
+use sundog_console::Layout;
 use sundog_faults::notation;
-use sundog_localnet::Layout;
 use sundog_shell::recording::{self, Build, Ending, Listed, Played, recordings};
 use sundog_terminal::{
     progress::{self, Spinner},

@@ -7,9 +7,10 @@ use std::{
     io::{self, IsTerminal as _, Read as _},
     path::{Path, PathBuf},
 };
-use sundog_localnet::{
-    Cluster, Layout,
-    console::control::{self, Request},
+use sundog_console::{
+    Layout,
+    cluster::Cluster,
+    control::{self, Request},
     events::node_down,
 };
 use sundog_net::admin::{AdminClient, Scope, SecretKey, SetIdentity};

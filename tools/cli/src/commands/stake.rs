@@ -5,7 +5,7 @@ use crate::query::servers::with_scheme;
 use clap::Args;
 use solana_signer::Signer as _;
 use std::{path::PathBuf, time::Duration};
-use sundog_localnet::staking::Adjustment;
+use sundog_console::staking::Adjustment;
 use sundog_net::client::Client;
 use sundog_storage::files;
 use sundog_terminal::say;

@@ -7,7 +7,7 @@ use crate::{
 use clap::Args;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap};
-use sundog_localnet::nodes::Nodes;
+use sundog_console::nodes::Nodes;
 use sundog_queries::{
     Unanswered,
     poh::Invalid,

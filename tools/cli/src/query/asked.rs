@@ -4,7 +4,11 @@ use crate::query::member::{awake, directory};
 use anyhow::ensure;
 use clap::Args;
 use std::path::PathBuf;
-use sundog_localnet::{Cluster, ClusterNode, Layout, console::control};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+    control,
+};
 use sundog_terminal::tell;
 
 /// A localnet node, or any node by URL.

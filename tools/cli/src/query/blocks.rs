@@ -1,7 +1,7 @@
 //! Finds the block that a view is about.
 
 use anyhow::{Context as _, bail};
-use sundog_localnet::nodes::Nodes;
+use sundog_console::nodes::Nodes;
 use sundog_queries::{
     Unanswered,
     poh::{self, PohBlock},

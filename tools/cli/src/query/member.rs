@@ -4,11 +4,12 @@
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use std::path::{Path, PathBuf};
-use sundog_localnet::{
-    Cluster, ClusterNode, Layout,
-    directory::search::{self, USUAL_DIR},
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
     nodes::none_awake,
 };
+use sundog_localnet::directory::search::{self, USUAL_DIR};
 use sundog_terminal::invocation::{meant, quoted};
 
 /// The node to inspect.

@@ -4,7 +4,7 @@ use crate::query::{member, servers};
 use anyhow::bail;
 use clap::Args;
 use std::path::PathBuf;
-use sundog_localnet::{Layout, nodes::Nodes};
+use sundog_console::{Layout, nodes::Nodes};
 use sundog_queries::{Silence, Unanswered};
 use sundog_terminal::tell;
 use sundog_types::quote::printable;

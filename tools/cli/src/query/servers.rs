@@ -3,7 +3,7 @@
 use anyhow::{Context as _, anyhow};
 use serde_json::json;
 use solana_rpc_client_types::response::RpcContactInfo;
-use sundog_localnet::nodes::{Nodes, Server, why_silent};
+use sundog_console::nodes::{Nodes, Server, why_silent};
 use sundog_net::{
     client::{Client, RequestError},
     page::Remote,

@@ -1,41 +1,12 @@
-//! The gateway of `--conditions` in a localnet's directory: its entry in `cluster.json`, and its lagging nodes.
+//! The lagging nodes that the gateway of `--conditions` has in a localnet's directory.
 
 use super::node_files;
-use crate::Layout;
-use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
-use std::collections::BTreeMap;
+use sundog_console::Layout;
 use sundog_storage::files;
 
 /// Marks a node's directory as the gateway's, so that it is not mistaken for a node that the user added.
 const MARKER: &str = "serves-stale-reads";
-
-/// `gateway` in `cluster.json`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GatewayInfo {
-    pub rpc: String,
-    pub websocket: String,
-    /// The profile's name or file.
-    pub conditions: String,
-    /// How many slots the profile keeps a node behind, by the node's number. A node is absent while it catches up.
-    pub lags: BTreeMap<usize, u8>,
-}
-
-impl GatewayInfo {
-    /// A line for the banner and for `status`.
-    pub fn summary(&self) -> String {
-        let mut line = format!("the RPC and WebSocket URLs have `{}` conditions", self.conditions);
-        let lags = Vec::from_iter(
-            self.lags
-                .iter()
-                .map(|(node, slots)| format!("node-{node} ({slots} slots behind)")),
-        );
-        if !lags.is_empty() {
-            line += &format!("; stale reads come from {}", lags.join(", "));
-        }
-        line
-    }
-}
 
 /// Whether a node was added to serve stale reads.
 pub fn owns_node(layout: &Layout, node: usize) -> bool {

@@ -1,110 +1,36 @@
 //! Prepares a localnet's directory for a start, whatever an earlier start has left in it.
 
-pub mod builds;
-pub(crate) mod cluster;
 pub mod gateway;
-pub mod hosts;
-pub(crate) mod layout;
 pub(crate) mod node_files;
-pub mod overview;
 pub mod ownership;
 pub mod roster;
 pub mod saves;
 pub mod search;
 pub mod setups;
-pub mod urls;
 
 use crate::{
-    Layout,
-    console::control,
-    events::{Code, Problem},
     flags::test_validator,
     genesis::{
         accounts::Brought,
         plan::{Plan, make_genesis},
     },
-    supervisor::interrupt::Interrupt,
 };
 use anyhow::{Context as _, bail};
-use std::{
-    fs::{self, File, TryLockError},
-    time::{Duration, Instant},
+use std::fs;
+use sundog_console::{
+    Interrupt, Layout,
+    claim::{self, Claim},
 };
 use sundog_storage::{disk, files, ledger_files::blank};
 
-/// How long the nodes of a killed localnet may take to notice that and end.
-const LEAVE_WAIT: Duration = Duration::from_secs(35);
-/// How often to check for that.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
-
-/// The right to run a localnet in a directory. When it is dropped, the files that say one runs there are removed.
-pub struct Claim<'a> {
-    pub layout: &'a Layout,
-    /// Stays locked while this process, or a node with a share of it, is alive.
-    lock: File,
-}
-
-impl<'a> Claim<'a> {
-    /// Takes the claim, and creates the directory if needed. Waits for the nodes of a localnet that was killed a moment
-    /// ago.
-    pub fn take(layout: &'a Layout, interrupt: &Interrupt) -> anyhow::Result<Self> {
-        files::make_directory(&layout.dir)?;
-        ownership::check_run_files(layout)?;
-        let place = layout.dir.display();
-        let lock = File::options().create(true).append(true).open(layout.lock());
-        let lock = lock.with_context(|| format!("cannot write to {place}; check its permissions"))?;
-        let deadline = Instant::now() + LEAVE_WAIT;
-        // Where files cannot be locked, a running localnet is found because it answers.
-        while !control::answers(layout) {
-            if !matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
-                // After a kill or a power cut, these files name processes and ports that are no longer ours.
-                forget(layout);
-                return Ok(Self { layout, lock });
-            }
-            if interrupt.is_asked() || Instant::now() > deadline {
-                break;
-            }
-            std::thread::sleep(LOOK_EVERY);
-        }
-        bail!(taken(layout));
-    }
-
-    /// A share of the claim for a node: nobody else can run a localnet there until that node has ended too.
-    pub fn share(&self) -> std::io::Result<File> {
-        self.lock.try_clone()
-    }
-}
-
-impl Drop for Claim<'_> {
-    fn drop(&mut self) {
-        forget(self.layout);
-    }
-}
-
-/// What to tell somebody who wants to start a localnet where one runs.
-pub fn taken(layout: &Layout) -> Problem {
-    if control::is_console(layout) {
-        let cause = format!(
-            "a console is already running in {}; stop it with Ctrl-C",
-            layout.shown()
-        );
-        return or_another_directory(Problem::new(Code::AlreadyRunning).text(cause));
-    }
-    let cause = format!("a localnet is already running in {}; stop it with ", layout.shown());
-    or_another_directory(Problem::new(Code::AlreadyRunning).text(cause).stop_command().fixes_it())
-}
-
-pub(crate) fn or_another_directory(problem: Problem) -> Problem {
-    problem.text(", or use another ").flag("--dir")
+/// Takes the right to run a localnet in a directory.
+pub(crate) fn claim<'a>(layout: &'a Layout, interrupt: &Interrupt) -> anyhow::Result<Claim<'a>> {
+    Claim::take(layout, interrupt, ownership::is_localnet)
 }
 
 /// Removes the files that say that a localnet runs in this directory.
 pub fn forget(layout: &Layout) {
-    for path in [layout.cluster(), layout.control()] {
-        if ownership::is_own_run_file(layout, &path) {
-            let _ = fs::remove_file(path);
-        }
-    }
+    claim::forget(layout, ownership::is_localnet);
 }
 
 /// What a directory holds.
@@ -256,6 +182,7 @@ mod tests {
     use super::*;
     use crate::tests::in_directory;
     use std::path::Path;
+    use sundog_console::control;
 
     /// The result of a start with these arguments: its stakes, or why it failed.
     fn start(directory: &Path, line: &[&str]) -> Result<Vec<u64>, String> {
@@ -420,7 +347,7 @@ mod tests {
             .and_then(|()| fs::write(ours.cluster(), ""))
             .expect("written");
 
-        let _claim = Claim::take(&ours, &Interrupt::default()).expect("nothing runs there");
+        let _claim = claim(&ours, &Interrupt::default()).expect("nothing runs there");
         assert!(control::answers(&other) && !ours.cluster().exists());
     }
 
@@ -436,14 +363,14 @@ mod tests {
     fn one_localnet_runs_in_a_directory() {
         let directory = tempfile::tempdir().expect("a directory");
         let layout = Layout::new(directory.path());
-        let take = || Claim::take(&layout, &Interrupt::default());
-        let claim = take().expect("nobody runs there");
+        let take = || claim(&layout, &Interrupt::default());
+        let first = take().expect("nobody runs there");
         let requests = control::listen(&layout, control::token(), Default::default()).expect("a port");
         assert!(take().is_err_and(|why| why.to_string().contains("running in")));
         // The localnet was killed: nobody answers, but one of its nodes still runs for a moment.
         drop(requests);
-        let node = claim.share().expect("a handle");
-        drop(claim);
+        let node = first.share().expect("a handle");
+        drop(first);
         std::thread::scope(|scope| {
             let next = scope.spawn(|| take().map(drop));
             std::thread::yield_now();

@@ -1,11 +1,8 @@
 //! Claims and removes the directories of a localnet's nodes, and leaves the user's files in them alone.
 
-use crate::{
-    Layout,
-    events::{Code, Problem},
-};
 use anyhow::Context as _;
-use std::{fs, path::Path};
+use std::fs;
+use sundog_console::{Layout, claim::in_the_way, events::Problem};
 use sundog_storage::{disk, files, ledger_files::ownership, log_file::LogFile};
 
 /// Marks a node's directory as the localnet's. Counting up from node 0 would also find one that the user made.
@@ -106,16 +103,4 @@ pub(crate) fn erase_unfinished_node(layout: &Layout, node: usize) -> anyhow::Res
     } else {
         Ok(())
     }
-}
-
-pub(super) fn in_the_way(path: &Path) -> Problem {
-    let cause = format!(
-        "{} was not created by a localnet, which would replace it; move it away",
-        path.display()
-    );
-    Problem::new(Code::InvalidArgument)
-        .text(cause)
-        .text(", or use another ")
-        .flag("--dir")
-        .fixes_it()
 }

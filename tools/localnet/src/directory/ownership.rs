@@ -4,14 +4,19 @@
 //! names are ours. A new localnet or node refuses a place where any of those names is taken.
 
 use super::{
-    node_files::{check_node, in_the_way, mark, owns_node},
+    node_files::{check_node, mark, owns_node},
     setups::{self, Setups},
 };
-use crate::{Cluster, Layout, console::control, events::Problem, flags::test_validator, genesis::plan::Plan};
+use crate::{flags::test_validator, genesis::plan::Plan};
 use std::{
     fs,
     os::{fd::AsFd as _, unix::fs::MetadataExt as _},
-    path::{Path, PathBuf},
+    path::PathBuf,
+};
+use sundog_console::{
+    Layout,
+    claim::{check_run_files, in_the_way},
+    events::Problem,
 };
 use sundog_storage::files;
 
@@ -25,28 +30,8 @@ const CHAIN_FILES: [&str; 5] = [
 ];
 
 /// Whether a localnet was created in this directory. If its plan is damaged or lost, a link to its keys still shows it.
-pub(super) fn is_localnet(layout: &Layout) -> bool {
+pub fn is_localnet(layout: &Layout) -> bool {
     Plan::read(layout).is_some() || test_validator::has_own_links(layout)
-}
-
-/// Refuses a directory in which a localnet or a console would replace somebody's file just by running.
-pub(crate) fn check_run_files(layout: &Layout) -> Result<(), Problem> {
-    let foreign = [layout.cluster(), layout.control()]
-        .into_iter()
-        .find(|path| !is_own_run_file(layout, path));
-    foreign.map_or(Ok(()), |path| Err(in_the_way(&path)))
-}
-
-/// Whether `cluster.json` or `control.json` may be removed. A console has no plan, so its files are known by content.
-pub(super) fn is_own_run_file(layout: &Layout, path: &Path) -> bool {
-    let is_readable = || {
-        if path == layout.control() {
-            control::has_file(layout)
-        } else {
-            Cluster::is_at(path)
-        }
-    };
-    !files::has_content(path) || is_localnet(layout) || is_readable()
 }
 
 /// Refuses a directory in which a start in the background would replace somebody's `localnet.log`.
@@ -67,7 +52,7 @@ pub fn check_log(layout: &Layout) -> Result<(), Problem> {
 
 /// Refuses a new chain that would replace somebody's file. With `replaces_genesis`, the user has given up the genesis.
 pub(crate) fn check_new_chain(layout: &Layout, founders: usize, replaces_genesis: bool) -> Result<(), Problem> {
-    check_run_files(layout)?;
+    check_run_files(layout, is_localnet)?;
     check_log(layout)?;
 
     let is_localnet = is_localnet(layout);

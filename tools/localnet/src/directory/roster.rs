@@ -3,10 +3,10 @@
 //! A node's `identity.json` and `vote-account.json` never change, so they name a validator wherever it runs. After
 //! `set-identity`, a keypair in the node's ledger directory overrides them.
 
-use crate::Layout;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::path::PathBuf;
+use sundog_console::Layout;
 use sundog_storage::{disk, files, identity_files};
 use sundog_types::Pubkey;
 

@@ -1,11 +1,12 @@
 //! Finds the localnet that a command means when it has no `--dir`.
 
-use crate::{Layout, flags::test_validator, genesis::workspace};
+use crate::flags::test_validator;
 use std::{
     env,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
+use sundog_console::{Layout, workspace};
 
 /// Where a localnet usually keeps its files.
 pub const USUAL_DIR: &str = "localnet";

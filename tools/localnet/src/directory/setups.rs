@@ -1,11 +1,14 @@
 //! The build and the settings that single nodes have of their own. A resume keeps them, and a reset forgets them.
 
-use crate::Layout;
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+};
+use sundog_console::{
+    Layout,
+    cluster::setup::{NodeSetup, SetupChange},
 };
 use sundog_storage::files;
 use sundog_terminal::invocation::meant;
@@ -40,29 +43,6 @@ const OWNED_SETTINGS: [&str; 19] = [
     "expected-genesis-hash",
 ];
 
-/// Validator settings by the name of their flag, without its dashes.
-pub type Settings = BTreeMap<String, String>;
-
-/// How one node differs from the others.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct NodeSetup {
-    /// The `sundog` that it runs instead of the supervisor's, as an absolute path.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub binary: Option<PathBuf>,
-    #[serde(skip_serializing_if = "Settings::is_empty")]
-    pub settings: Settings,
-}
-
-/// What `restart` or `add` changes in a node's setup. What it does not name stays.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct SetupChange {
-    /// Whether the node first returns to the supervisor's build, without settings.
-    pub resets: bool,
-    pub new: NodeSetup,
-}
-
 /// The setups of a localnet, by node. A node that has not been added yet may have one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setups(BTreeMap<usize, NodeSetup>);
@@ -93,36 +73,31 @@ pub fn binary_path(given: &Path) -> anyhow::Result<PathBuf> {
     Ok(path)
 }
 
-impl NodeSetup {
-    /// This setup after a change.
-    pub(crate) fn changed(&self, change: &SetupChange) -> anyhow::Result<Self> {
-        change
-            .new
-            .settings
-            .keys()
-            .try_for_each(|setting| check_is_free(setting))?;
+/// A setup after a change.
+pub(crate) fn changed(old: &NodeSetup, change: &SetupChange) -> anyhow::Result<NodeSetup> {
+    change
+        .new
+        .settings
+        .keys()
+        .try_for_each(|setting| check_is_free(setting))?;
 
-        let mut setup = if change.resets { Self::default() } else { self.clone() };
-        setup.binary = change.new.binary.clone().or(setup.binary);
-        setup.settings.extend(change.new.settings.clone());
-        ensure!(
-            setup.settings.len() <= SETTINGS_MAX,
-            "a node can have {SETTINGS_MAX} settings; add --defaults"
-        );
-        Ok(setup)
-    }
-
-    /// The settings as flags of `sundog validator`.
-    pub(crate) fn flags(&self) -> impl Iterator<Item = String> {
-        self.settings.iter().map(|(name, value)| format!("--{name}={value}"))
-    }
+    let mut setup = if change.resets {
+        NodeSetup::default()
+    } else {
+        old.clone()
+    };
+    setup.binary = change.new.binary.clone().or(setup.binary);
+    setup.settings.extend(change.new.settings.clone());
+    ensure!(
+        setup.settings.len() <= SETTINGS_MAX,
+        "a node can have {SETTINGS_MAX} settings; add --defaults"
+    );
+    Ok(setup)
 }
 
-impl SetupChange {
-    /// Whether it asks for nothing.
-    pub fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
+/// A setup's settings as flags of `sundog validator`.
+pub(crate) fn flags(setup: &NodeSetup) -> impl Iterator<Item = String> {
+    setup.settings.iter().map(|(name, value)| format!("--{name}={value}"))
 }
 
 impl Setups {
@@ -174,23 +149,21 @@ mod tests {
     #[test]
     fn a_change_keeps_what_it_does_not_name_unless_it_resets() {
         let first = change(false, Some("/old"), &[("workers", "1"), ("ledger-slots", "600")]).new;
-        let second = first.changed(&change(false, None, &[("workers", "2")])).unwrap();
+        let second = changed(&first, &change(false, None, &[("workers", "2")])).unwrap();
         assert_eq!(
             second,
             change(false, Some("/old"), &[("workers", "2"), ("ledger-slots", "600")]).new
         );
-        assert_eq!(Vec::from_iter(second.flags()), ["--ledger-slots=600", "--workers=2"]);
+        assert_eq!(Vec::from_iter(flags(&second)), ["--ledger-slots=600", "--workers=2"]);
 
         let reset = change(true, None, &[("workers", "3")]);
-        assert_eq!(second.changed(&reset).unwrap(), reset.new);
+        assert_eq!(changed(&second, &reset).unwrap(), reset.new);
     }
 
     #[test]
     fn settings_of_the_localnet_itself_and_too_many_settings_are_refused() {
         for setting in ["identity", "rpc-port", "fanout"] {
-            let refused = NodeSetup::default()
-                .changed(&change(false, None, &[(setting, "1")]))
-                .unwrap_err();
+            let refused = changed(&NodeSetup::default(), &change(false, None, &[(setting, "1")])).unwrap_err();
             assert!(refused.to_string().contains(&format!("sets `{setting}`")), "{refused}");
         }
 
@@ -198,8 +171,8 @@ mod tests {
             .map(|number| (number.to_string(), String::new()))
             .collect();
         let full = NodeSetup { binary: None, settings };
-        assert!(full.changed(&change(false, None, &[("one-more", "1")])).is_err());
-        assert!(full.changed(&change(true, None, &[("one-more", "1")])).is_ok());
+        assert!(changed(&full, &change(false, None, &[("one-more", "1")])).is_err());
+        assert!(changed(&full, &change(true, None, &[("one-more", "1")])).is_ok());
     }
 
     #[test]

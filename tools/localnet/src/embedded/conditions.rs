@@ -1,11 +1,8 @@
 //! Puts a gateway in front of a running localnet, for `sundog test` and `sundog localnet --conditions`.
 
 use crate::{
-    Cluster, Layout,
-    console::control::{self, Request},
-    directory::gateway::{GatewayInfo, owns_node},
+    directory::gateway::owns_node,
     flags::Flag,
-    genesis::workspace::{self, Fixtures, Workspace},
     spec::RunSpec,
     supervisor::{lagging::LaggingNode, localnet::Localnet, terminal::Terminal},
 };
@@ -13,6 +10,12 @@ use anyhow::{Context as _, ensure};
 use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::{Duration, Instant},
+};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, gateway::GatewayInfo},
+    control::{self, Request},
+    workspace::{self, Fixtures, Workspace},
 };
 use sundog_faults::Diversion;
 use sundog_gateway::{Control, Listeners, Node, Output, plan::Plan, server::Gateway};

@@ -1,8 +1,12 @@
 //! What a cluster had done before a scenario began on it. None of that may satisfy a rule.
 
-use crate::{Cluster, clock_shift, directory::hosts::ConsoleInfo, nodes::none_awake};
 use anyhow::Context as _;
 use std::collections::BTreeMap;
+use sundog_console::{
+    clock_shift,
+    cluster::{Cluster, hosts::ConsoleInfo},
+    nodes::none_awake,
+};
 use sundog_net::{client::Client, scrape};
 use sundog_platform::clock::unix_ms;
 use sundog_rpc::Commitment;

@@ -2,9 +2,7 @@
 
 use super::{stand_in::Spawn, temporary::await_ready};
 use crate::{
-    Cluster, FlagLine, Interrupt, Layout,
-    console::control::{self, Request},
-    directory,
+    FlagLine, directory,
     flags::{conceal, persona::PROGRAM_VARIABLE, test_validator},
 };
 use anyhow::{Context as _, bail, ensure};
@@ -14,6 +12,11 @@ use std::{
     os::unix::process::CommandExt as _,
     process::{Child, Command, Stdio},
     time::Duration,
+};
+use sundog_console::{
+    Interrupt, Layout,
+    cluster::Cluster,
+    control::{self, Request},
 };
 use sundog_platform::kernel::{
     parent::{self, Watchdog},
@@ -37,7 +40,7 @@ pub fn ledger_files() -> impl Iterator<Item = &'static str> {
 
 /// Does to an existing ledger what `--reset` does.
 pub fn erase_ledger(layout: &Layout) -> anyhow::Result<()> {
-    let _claim = directory::Claim::take(layout, &Interrupt::default())?;
+    let _claim = directory::claim(layout, &Interrupt::default())?;
     if test_validator::has_agave_ledger(layout) {
         test_validator::remove_agave_files(layout);
     }
@@ -151,6 +154,6 @@ impl Drop for HostedLocalnet {
         let _ = self.child.wait();
 
         // Each node holds this lock until it has exited.
-        let _ = directory::Claim::take(&self.layout, &Interrupt::default());
+        let _ = directory::claim(&self.layout, &Interrupt::default());
     }
 }

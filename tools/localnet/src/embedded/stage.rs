@@ -1,20 +1,24 @@
 //! A localnet, or a console's cluster, as the stage of a scenario. It is used as any program could: by its verbs, its notes and RPC.
 
 use crate::{
-    Cluster, Interrupt, Layout, OwnLocalnet,
-    console::control::{self, Request},
+    OwnLocalnet,
     directory::{
         self,
-        setups::{NodeSetup, Setups, check_is_free},
+        setups::{Setups, check_is_free},
     },
     embedded::{commands::Commands, history::History},
-    recording,
 };
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
+};
+use sundog_console::{
+    Interrupt, Layout,
+    cluster::{Cluster, setup::NodeSetup},
+    control::{self, Request},
+    recording,
 };
 use sundog_faults::{FaultCommand, Refusal, notation::listed, refuse};
 use sundog_net::{

@@ -1,12 +1,13 @@
 //! A localnet that runs only for one measurement or scenario.
 
-use crate::{Cluster, Layout, continues};
+use crate::continues;
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
+use sundog_console::{Layout, cluster::Cluster};
 use sundog_net::client::Client;
 use sundog_platform::kernel::parent::{self, Watchdog};
 use sundog_storage::files;
@@ -36,7 +37,7 @@ impl OwnLocalnet {
                 .or(temporary.as_ref().map(tempfile::TempDir::path))
                 .expect("one of the two"),
         );
-        if crate::console::control::answers(&layout) {
+        if sundog_console::control::answers(&layout) {
             bail!(
                 "a localnet is already running in {}; use another directory",
                 layout.shown()
@@ -68,7 +69,7 @@ impl OwnLocalnet {
     pub fn stop(&mut self) {
         let Some(mut child) = self.child.take() else { return };
         // One that does not answer may be ending already, as after Ctrl-C.
-        if crate::console::control::ask(&self.layout, &crate::console::control::Request::Down).is_err() {
+        if sundog_console::control::ask(&self.layout, &sundog_console::control::Request::Down).is_err() {
             let _ = child.kill();
         }
         let _ = child.wait();

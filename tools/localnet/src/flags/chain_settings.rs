@@ -1,11 +1,9 @@
 //! The flags that change how every node executes. They are stored in the genesis.
 
-use crate::{
-    events::{self, Code, Problem},
-    genesis::accounts::Brought,
-};
+use crate::genesis::accounts::Brought;
 use anyhow::ensure;
 use clap::{Args, ValueEnum};
+use sundog_console::events::{self, Code, Problem};
 use sundog_runtime::{Rules, genesis::ChainSettings};
 
 /// How the Clock sysvar behaves after a pause.

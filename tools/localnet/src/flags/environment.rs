@@ -1,13 +1,14 @@
 //! What a start takes from outside its command line.
 
 use super::{StartArgs, table::Flag};
-use crate::{events::Problem, hosted};
+use crate::hosted;
 use anyhow::{Context as _, ensure};
 use std::{
     collections::BTreeMap,
     env,
     path::{Path, PathBuf},
 };
+use sundog_console::events::Problem;
 use sundog_storage::files;
 use sundog_terminal::{invocation::parse, live};
 

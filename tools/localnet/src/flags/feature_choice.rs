@@ -1,15 +1,13 @@
 //! The flags that choose a new chain's rules and feature gates.
 
 use super::Flag;
-use crate::{
-    events::{self, Problem},
-    genesis::accounts::Brought,
-};
+use crate::genesis::accounts::Brought;
 use anyhow::{bail, ensure};
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use solana_address::Address;
 use std::{collections::BTreeSet, fmt, time::Duration};
+use sundog_console::events::{self, Problem};
 use sundog_runtime::{
     GenesisConfig, Rules,
     genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, MAINNET_RENT_GATE},

@@ -1,11 +1,7 @@
 //! The inflation of a new localnet, where `solana-test-validator` has rates that `--inflation` does not name.
 
-use crate::{
-    StartArgs,
-    events::{self, Problem},
-    flags::Persona,
-    genesis::InflationKind,
-};
+use crate::{StartArgs, flags::Persona, genesis::InflationKind};
+use sundog_console::events::{self, Problem};
 use sundog_runtime::genesis::Inflation;
 
 /// Agave's default, which its test validator keeps.

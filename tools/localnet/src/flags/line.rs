@@ -3,16 +3,10 @@
 use super::{Flag, cluster_url, table::Value};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    path::Path,
-};
+use std::{collections::BTreeSet, fmt, path::Path};
+use sundog_console::control::Fingerprints;
 use sundog_gateway::Profile;
 use sundog_terminal::invocation::{meant, quoted};
-
-/// Flags by name, each with a hash of its values. The values are not kept, because a URL may contain a key.
-pub(crate) type Fingerprints = BTreeMap<String, String>;
 
 /// Each occurrence of a flag, by its long name.
 #[derive(Clone, Default, Serialize, Deserialize)]

@@ -2,7 +2,6 @@
 
 use super::{Flag, FlagLine, Persona, chain_settings, feature_choice, notation};
 use crate::{
-    Layout,
     genesis::accounts::{self, AccountArgs},
     ports,
     supervisor::agave,
@@ -12,6 +11,7 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
 };
 use std::{net::IpAddr, path::PathBuf};
+use sundog_console::Layout;
 use sundog_faults::Region;
 use sundog_terminal::invocation::{Invocation, meant};
 

@@ -1,8 +1,8 @@
 //! Flags that are accepted because scripts pass them, but have no effect. Each is answered with the reason.
 
 use super::{Flag, FlagLine, table::Value};
-use crate::events::{self, Code, Problem};
 use clap::{Arg, ArgAction};
+use sundog_console::events::{self, Code, Problem};
 
 /// The hidden arguments for the table's unused flags.
 pub(super) fn arguments() -> Vec<Arg> {

@@ -3,6 +3,7 @@
 use super::{table::Flag, test_validator};
 use crate::directory::search::USUAL_DIR;
 use std::{env, path::Path};
+use sundog_console::events::Problem;
 
 /// The name under which Anchor looks for Surfpool.
 pub const SURFPOOL: &str = "surfpool";
@@ -39,6 +40,11 @@ impl Persona {
         } else {
             USUAL_DIR
         })
+    }
+
+    /// Names a problem's flags as this program's user passes them.
+    pub fn respell(self, problem: Problem) -> Problem {
+        problem.respelled(|name| Flag::named(name).map(|flag| self.spell(flag)))
     }
 
     /// What this program's user passes for an option.

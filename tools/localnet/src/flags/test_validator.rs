@@ -1,7 +1,7 @@
 //! What scripts for `solana-test-validator` expect: its name, its defaults, and the files in its ledger directory.
 
-use crate::Layout;
 use std::{env, fs, io, path::Path};
+use sundog_console::Layout;
 
 pub const NAME: &str = "solana-test-validator";
 /// Its default ledger directory.

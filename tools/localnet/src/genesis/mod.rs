@@ -1,11 +1,11 @@
 //! Builds a genesis from validators, accounts and rules.
 
 pub mod accounts;
+pub(crate) mod builds;
 pub mod outside_stake;
 pub mod pace;
 pub mod plan;
 pub mod stake_authority;
-pub mod workspace;
 
 use self::accounts::Brought;
 use crate::flags::{
@@ -22,6 +22,7 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use sundog_console::staking::{IDENTITY_SOL, StakedValidator};
 use sundog_runtime::genesis::{
     BuildError, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, bls_key, leaders_ahead,
 };
@@ -29,9 +30,6 @@ use sundog_types::LAMPORTS_PER_SOL;
 
 /// The rents that a localnet can have. Without rent, its programs would have no lamports, and so would not exist.
 pub(crate) const LAMPORTS_PER_BYTE: RangeInclusive<u64> = 1..=1_000_000;
-
-/// What an identity starts with: votes cost 5,000 lamports each, so this lasts for weeks.
-pub(crate) const IDENTITY_SOL: u64 = 500;
 
 /// How much new SOL a chain pays as staking rewards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
@@ -75,22 +73,6 @@ pub fn epoch_slots(text: &str) -> Result<u64, String> {
     }
 }
 
-/// A validator of a genesis, with its keys.
-pub struct Founder {
-    pub identity: Keypair,
-    pub vote: Keypair,
-    pub stake: u64,
-}
-
-impl Founder {
-    const fn key(&self, voter: AuthorizedVoter) -> &Keypair {
-        match voter {
-            AuthorizedVoter::VoteAccount => &self.vote,
-            AuthorizedVoter::Identity => &self.identity,
-        }
-    }
-}
-
 /// Which key of each validator signs its votes, and may withdraw from its vote account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum AuthorizedVoter {
@@ -101,10 +83,19 @@ pub enum AuthorizedVoter {
     Identity,
 }
 
+impl AuthorizedVoter {
+    const fn key_of(self, founder: &StakedValidator) -> &Keypair {
+        match self {
+            Self::VoteAccount => &founder.vote,
+            Self::Identity => &founder.identity,
+        }
+    }
+}
+
 /// The settings that a genesis is made from.
 pub struct GenesisPlan {
     /// The validators from the start.
-    pub founders: Vec<Founder>,
+    pub founders: Vec<StakedValidator>,
     /// The account that hands out SOL.
     pub faucet: Address,
     pub slot: Duration,
@@ -191,18 +182,18 @@ impl GenesisPlan {
         for founder in &self.founders {
             rules
                 .bls_keys
-                .insert(founder.vote.pubkey(), bls_key(founder.key(voter)));
+                .insert(founder.vote.pubkey(), bls_key(voter.key_of(founder)));
         }
         genesis.build(&rules)
     }
 
     /// The settings for a genesis created at some time, given the stake account of each vote account.
     fn at(&self, creation_time: i64, voter: AuthorizedVoter, stake: impl Fn(&Address) -> Address) -> LocalnetGenesis {
-        let validator = |founder: &Founder| GenesisValidator {
+        let validator = |founder: &StakedValidator| GenesisValidator {
             identity: founder.identity.pubkey(),
             identity_lamports: IDENTITY_SOL * LAMPORTS_PER_SOL,
             vote: founder.vote.pubkey(),
-            vote_authority: founder.key(voter).pubkey(),
+            vote_authority: voter.key_of(founder).pubkey(),
             vote_lamports: 0,
             stake: stake(&founder.vote.pubkey()),
             delegated: founder.stake,
@@ -240,7 +231,7 @@ mod tests {
     #[test]
     fn a_genesis_like_an_earlier_mainnet_still_matches_its_command() {
         let mut plan = GenesisPlan {
-            founders: vec![Founder {
+            founders: vec![StakedValidator {
                 identity: Keypair::new(),
                 vote: Keypair::new(),
                 stake: 1,

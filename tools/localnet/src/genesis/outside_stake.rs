@@ -5,6 +5,7 @@ use crate::genesis::accounts::Brought;
 use solana_account::Account;
 use solana_sdk_ids::{stake, vote};
 use solana_stake_interface::state::{Delegation, StakeStateV2};
+use sundog_console::staking::has_supermajority;
 use sundog_types::LAMPORTS_PER_SOL;
 
 /// How many times the validators should outweigh outside stake. At 1 %, few leader slots are skipped, and the localnet
@@ -41,11 +42,6 @@ pub fn scale(own_sol: u64, outside_sol: u64) -> u64 {
         factor *= 10;
     }
     factor
-}
-
-/// Whether the voting stake is more than two thirds of all stake.
-pub(crate) fn has_supermajority(voting: u64, silent: u64) -> bool {
-    u128::from(voting) > 2 * u128::from(silent)
 }
 
 /// A warning if the validators of a genesis cannot confirm blocks beside its outside stake.

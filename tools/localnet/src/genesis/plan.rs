@@ -1,10 +1,9 @@
 //! The settings that a localnet's genesis is made from.
 
 use crate::{
-    Layout,
     directory::node_files,
-    flags::{chain_settings, feature_choice::FeatureChoice, line::Fingerprints},
-    genesis::{AuthorizedVoter, Founder, GenesisPlan, InflationKind, accounts::Brought, pace},
+    flags::{chain_settings, feature_choice::FeatureChoice},
+    genesis::{AuthorizedVoter, GenesisPlan, InflationKind, accounts::Brought, pace},
     spec::remembered::Remembered,
     supervisor::agave::Agave,
 };
@@ -13,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, fmt, time::Duration};
+use sundog_console::{Layout, cluster::overview::History, control::Fingerprints, staking::StakedValidator};
 use sundog_faults::Region;
 use sundog_runtime::bank::bundle;
 use sundog_storage::{files, unflushed};
@@ -20,6 +20,10 @@ use sundog_types::LAMPORTS_PER_SOL;
 
 /// A plan has a few kilobytes.
 const FILE_BYTES_MAX: u64 = 16 << 20;
+/// What each node of a new localnet keeps by default: two days of idle blocks, in under 2 GB of a laptop's disk.
+pub(crate) const LEDGER_MIB: u32 = 4_096;
+/// The default of a localnet whose plan records none. A lower one would purge blocks that it has stored.
+const UNRECORDED_LEDGER_MIB: u32 = 32_768;
 
 /// The settings that the genesis was made from, saved so that a later start knows whether they still match.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,6 +110,19 @@ impl Plan {
         serde_json::from_slice(&files::read_bytes(&layout.plan(), FILE_BYTES_MAX).ok()?).ok()
     }
 
+    /// The limits of each node's ledger. As in Agave, a limit on shreds is the only one, unless the user has set
+    /// others too.
+    pub(crate) fn history(&self) -> History {
+        let default_mib = self.default_ledger_mib.unwrap_or(UNRECORDED_LEDGER_MIB);
+        History {
+            slots: self.ledger_slots,
+            shreds: self.limit_ledger_size,
+            mib: self
+                .ledger_mib
+                .or(self.limit_ledger_size.is_none().then_some(default_mib)),
+        }
+    }
+
     /// Where a node is, if the localnet has regions.
     pub(crate) fn region_of(&self, node: usize) -> Option<Region> {
         let in_turn = Region::in_turn(&self.regions, node)?;
@@ -141,7 +158,7 @@ pub(crate) fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -
     for (node, stake) in plan.stakes.iter().enumerate() {
         node_files::claim_node(layout, node)?;
         let stake = stake.checked_mul(LAMPORTS_PER_SOL).context("a stake is too large")?;
-        let founder = Founder {
+        let founder = StakedValidator {
             identity: Keypair::new(),
             vote: Keypair::new(),
             stake,

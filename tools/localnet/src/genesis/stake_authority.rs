@@ -1,9 +1,10 @@
 //! Who may deactivate and withdraw the stake that a genesis delegates.
 
-use super::{Founder, outside_stake};
+use super::outside_stake;
 use solana_address::Address;
 use solana_signer::Signer as _;
 use std::ops::Range;
+use sundog_console::staking::StakedValidator;
 use sundog_runtime::GenesisConfig;
 
 /// Where a stake account has its staker, and then its withdrawer (protocol/banks.md#stake-accounts).
@@ -11,7 +12,7 @@ const AUTHORITIES: Range<usize> = 12..76;
 
 /// Sets the authority of the founders' stake accounts, and returns whether that changed any. Without one, an account is
 /// its own authority, and nobody has that key.
-pub fn set(genesis: &mut GenesisConfig, founders: &[Founder], authority: Option<Address>) -> bool {
+pub fn set(genesis: &mut GenesisConfig, founders: &[StakedValidator], authority: Option<Address>) -> bool {
     let mut has_changed = false;
     for (address, account) in &mut genesis.accounts {
         let voter = outside_stake::delegation(account).map(|delegation| delegation.voter_pubkey);

@@ -6,13 +6,14 @@
 //!
 //! Among localnets, a TCP port belongs to the holder of the loopback UDP port with the same number.
 
-use super::{PortSpec, RPC_PORT, Service, reached, server};
+use super::{PortSpec, RPC_PORT, Service};
 use std::{
     collections::BTreeMap,
     io::{self, ErrorKind},
     net::{Ipv4Addr, SocketAddr, UdpSocket},
     time::Duration,
 };
+use sundog_console::server::{self, reached};
 use sundog_net::sockets::bind_exclusively;
 use tokio::{net::TcpStream, sync::watch};
 

@@ -11,7 +11,6 @@
 mod convention;
 mod forwarding;
 pub mod relay;
-pub(crate) mod server;
 #[cfg(test)]
 mod tests;
 
@@ -19,7 +18,6 @@ pub use convention::RPC_PORT;
 pub(crate) use convention::Service;
 
 use crate::{
-    events::{Code, Problem},
     flags::{Flag, Persona, test_validator::FAUCET_PORT},
     supervisor::agave::AgavePorts,
 };
@@ -28,10 +26,11 @@ use forwarding::{Forwarders, Reservation};
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     io,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket},
+    net::{IpAddr, TcpListener, UdpSocket},
     ops::Range,
     path::Path,
 };
+use sundog_console::events::{Code, Problem};
 use sundog_net::{
     port_claim::{PORTS, PortClaim},
     sockets::bind_exclusively,
@@ -331,14 +330,5 @@ impl Ports {
         }
         let claim = found.context("too few ports from 10000 up are free; stop the programs using them")?;
         Ok(self.claims.entry(node).or_default().push_mut(claim))
-    }
-}
-
-/// Where this machine reaches a server, which may listen on all of its addresses.
-pub(crate) fn reached(address: SocketAddr) -> SocketAddr {
-    match address.ip() {
-        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => (Ipv4Addr::LOCALHOST, address.port()).into(),
-        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => (Ipv6Addr::LOCALHOST, address.port()).into(),
-        _ => address,
     }
 }

@@ -3,8 +3,6 @@
 //! Suites end a validator by signaling whoever has a socket on its port. That must not be the runner, so a small process
 //! listens there, and relays each connection to the runner's gateway.
 
-use super::server;
-use crate::events;
 use anyhow::{Context as _, bail};
 use std::{
     io::{self, BufRead as _, BufReader, ErrorKind, Write as _},
@@ -13,6 +11,7 @@ use std::{
     process::{Child, Command, Stdio},
     sync::Mutex,
 };
+use sundog_console::{events, server};
 use sundog_net::sockets::bind_exclusively;
 use sundog_types::lock;
 use tokio::{io::AsyncWriteExt as _, net::TcpStream};

@@ -1,10 +1,11 @@
 use super::*;
-use crate::{Interrupt, flags::environment::Environment, spec::LocalnetSpec, tests::in_directory};
+use crate::{flags::environment::Environment, spec::LocalnetSpec, tests::in_directory};
 use std::{
     collections::BTreeSet,
     io::{Read as _, Write as _},
-    net::TcpStream,
+    net::{Ipv4Addr, TcpStream},
 };
+use sundog_console::Interrupt;
 
 fn spec(line: &str) -> anyhow::Result<PortSpec> {
     let args = in_directory(Path::new("absent"), &Vec::from_iter(line.split(' '))).expect(line);

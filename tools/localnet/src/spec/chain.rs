@@ -2,18 +2,22 @@
 
 use super::{fork_gates, likeness, plan::fit_stakes, unmet};
 use crate::{
-    Layout, StartArgs,
-    directory::{ChainSpec, Found, or_another_directory, ownership},
-    events::{self, Code, Problem},
+    StartArgs,
+    directory::{ChainSpec, Found, ownership},
     flags::{Flag, Persona, chain_settings, environment::Environment, inflation, test_validator},
     genesis::{
         accounts::{Brought, Console, GateDoubt, SourceFacts, wallet},
+        builds::Builds,
         plan::Plan,
-        workspace::Builds,
     },
 };
 use anyhow::{Context as _, bail, ensure};
 use solana_address::Address;
+use sundog_console::{
+    Layout,
+    claim::or_another_directory,
+    events::{self, Code, Problem},
+};
 use sundog_runtime::{Rules, genesis::ChainSettings};
 use sundog_storage::files;
 use sundog_types::LAMPORTS_PER_SOL;

@@ -2,7 +2,6 @@
 
 use crate::{
     StartArgs,
-    events::{self, Code, Problem},
     flags::Flag,
     genesis::{
         accounts::{Brought, GateDoubt, SourceFacts},
@@ -11,6 +10,7 @@ use crate::{
 };
 use solana_address::Address;
 use std::{collections::BTreeSet, time::Duration};
+use sundog_console::events::{self, Code, Problem};
 use sundog_runtime::{
     Rules,
     genesis::ALPENGLOW_GATE,

@@ -12,17 +12,15 @@ pub(crate) mod remembered;
 pub mod unmet;
 
 use crate::{
-    Interrupt, Layout, StartArgs,
-    console::control,
+    StartArgs,
     directory::{
         self, ChainSpec,
         setups::{BINARY_VARIABLE, binary_path},
     },
-    events::{self, Problem},
-    flags::{Flag, Persona, environment::Environment, line::Fingerprints, no_op, table::Resume},
+    flags::{Flag, Persona, environment::Environment, no_op, table::Resume},
     genesis::{
         accounts::{Console, Fork},
-        workspace::{self, Builds},
+        builds::Builds,
     },
     ports::PortSpec,
 };
@@ -33,6 +31,12 @@ use std::{
     cell::RefCell,
     path::{Path, PathBuf},
     time::{Duration, Instant},
+};
+use sundog_console::{
+    Interrupt, Layout, claim,
+    control::{self, Fingerprints},
+    events::{self, Problem},
+    workspace,
 };
 use sundog_gateway::{Profile, plan::Plan as GatewayPlan};
 use sundog_terminal::invocation::{Invocation, meant};
@@ -113,7 +117,7 @@ impl LocalnetSpec {
     pub(crate) fn resolve(args: StartArgs, environment: &Environment, interrupt: &Interrupt) -> anyhow::Result<Self> {
         let args = environment.complete(args)?;
         let layout = args.layout();
-        ensure!(!control::answers(&layout), directory::taken(&layout));
+        ensure!(!control::answers(&layout), claim::taken(&layout));
         let settings = RunSettings::read(&args, &layout)?;
         let mut run = RunSpec::resolve(&args, &settings, environment)?;
 

@@ -3,13 +3,13 @@
 use super::remembered::Remembered;
 use crate::{
     StartArgs,
-    events::{Code, Problem},
     flags::{Flag, Persona, feature_choice::FeatureChoice, inflation, notation, table::Resume, test_validator},
     genesis::{accounts::Brought, outside_stake, plan::Plan},
     supervisor::agave::Agave,
 };
 use anyhow::bail;
 use std::time::Duration;
+use sundog_console::events::{Code, Problem};
 use sundog_faults::{Region, notation::listed};
 
 /// Stakes of the first validators in SOL; further ones get the last value.
@@ -87,9 +87,7 @@ impl Plan {
             ledger_mib: args
                 .ledger_mib
                 .or_else(|| unless_forgotten(Flag::LedgerMib)?.ledger_mib),
-            default_ledger_mib: kept.map_or(Some(crate::directory::overview::LEDGER_MIB), |kept| {
-                kept.default_ledger_mib
-            }),
+            default_ledger_mib: kept.map_or(Some(crate::genesis::plan::LEDGER_MIB), |kept| kept.default_ledger_mib),
             agave,
             hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
             genesis_flags: kept.map_or(fingerprints, |kept| kept.genesis_flags.clone()),

@@ -2,7 +2,6 @@
 
 use crate::{
     StartArgs,
-    events::{self, Problem},
     flags::{Flag, Persona},
     ports::PortSpec,
 };
@@ -12,6 +11,7 @@ use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
     ops::Range,
 };
+use sundog_console::events::{self, Problem};
 use sundog_storage::yellowstone::Plugins;
 use sundog_terminal::invocation::meant;
 

@@ -2,21 +2,24 @@
 
 use super::remembered::run_settings::RunSettings;
 use crate::{
-    Cluster, FlagLine, Layout, StartArgs,
-    console::control,
-    directory::urls::Urls,
-    events::{Code, Problem},
+    FlagLine, StartArgs,
     flags::{
         Flag, chain_settings,
         environment::Environment,
         inflation,
-        line::{Fingerprints, absolute, fingerprint},
+        line::{absolute, fingerprint},
         table::Resume,
     },
     genesis::plan::Plan,
 };
 use anyhow::Context as _;
 use solana_signer::Signer as _;
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, urls::Urls},
+    control::{self, Fingerprints},
+    events::{Code, Problem},
+};
 use sundog_runtime::genesis::{ChainSettings, GenesisConfig};
 use sundog_storage::files;
 

@@ -1,31 +1,25 @@
 //! `localnet add --stake`: a validator that joins with ordinary transactions, as on a public cluster.
 //!
 //! The command only records what is wanted. The supervisor sends whatever the chain lacks, so the validator also gets its
-//! stake after an interrupted command, a power cut or a restore. [`Adjustment`] does the same for any cluster, without a
-//! supervisor.
+//! stake after an interrupted command, a power cut or a restore. [`sundog_console::staking`] does the same for any cluster,
+//! without a supervisor.
 
-mod adjustment;
-mod delegations;
 mod forecast;
 mod registrar;
 mod registration;
-mod step;
-mod vote_account;
-mod voters;
 
-pub use adjustment::Adjustment;
 pub(crate) use registrar::Registrar;
 pub(crate) use registration::Registration;
 
-use crate::{
-    Cluster, ClusterNode, Layout,
-    console::control::{self, Request},
-    directory::setups::SetupChange,
-    nodes::none_awake,
-};
 use anyhow::{Context as _, ensure};
 use forecast::Forecast;
 use std::time::{Duration, Instant};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode, setup::SetupChange},
+    control::{self, Request},
+    nodes::none_awake,
+};
 use sundog_faults::Region;
 use sundog_net::client::Client;
 use sundog_storage::files;

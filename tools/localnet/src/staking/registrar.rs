@@ -1,11 +1,11 @@
 //! Keeps the added validators on the chain, and tracks their active stake.
 
 use super::{POLL_EVERY, RPC_TIMEOUT, Registration, heaviest};
-use crate::{Cluster, Layout};
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
+use sundog_console::{Layout, cluster::Cluster};
 use sundog_net::client::{Client, Preflight};
 use sundog_rpc::Commitment;
 use sundog_storage::files;

@@ -1,12 +1,8 @@
 //! The keys of an added validator, and the two transactions that put it on the chain.
 
-use super::{client, vote_account};
+use super::client;
 use crate::directory::node_files;
-use crate::{
-    Cluster, Layout,
-    directory::roster::{IDENTITY, VOTE_ACCOUNT},
-    genesis::IDENTITY_SOL,
-};
+use crate::directory::roster::{IDENTITY, VOTE_ACCOUNT};
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 use solana_address::Address;
@@ -18,6 +14,11 @@ use solana_stake_interface::{
 };
 use solana_system_interface::instruction::transfer;
 use solana_transaction::Transaction;
+use sundog_console::{
+    Layout,
+    cluster::Cluster,
+    staking::{IDENTITY_SOL, vote_account},
+};
 use sundog_rpc::Commitment;
 use sundog_runtime::Rules;
 use sundog_storage::files;

@@ -2,7 +2,7 @@
 //! or take several epochs, and a Clock sysvar that lags or stands still.
 
 use super::slow_stake::SlowStake;
-use crate::{Cluster, genesis::outside_stake};
+use crate::genesis::outside_stake;
 use solana_account::Account;
 use solana_sdk_ids::stake;
 use solana_stake_interface::state::Delegation;
@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_cheats::detached;
+use sundog_console::{cluster::Cluster, staking::has_supermajority};
 use sundog_net::client::{Client, VoteAccount, VoteAccounts};
 use sundog_platform::clock::unix_ms;
 use sundog_rpc::Commitment;
@@ -99,7 +100,7 @@ impl Advisories {
         };
         let voting = total(true);
         let silent = total(false);
-        let will_halt = !outside_stake::has_supermajority(voting, silent);
+        let will_halt = !has_supermajority(voting, silent);
         let was_warned = std::mem::replace(&mut self.stake_warned, will_halt);
         (will_halt && !was_warned).then(|| {
             format!(
@@ -201,7 +202,7 @@ fn voters(accounts: &VoteAccounts, slot: u64, cluster: &Cluster) -> BTreeMap<Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ClusterNode;
+    use sundog_console::cluster::ClusterNode;
 
     use serde_json::json;
     use solana_address::Address;

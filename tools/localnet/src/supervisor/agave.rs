@@ -17,8 +17,6 @@ use sundog_ledger::MemoryStore;
 use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
 use sundog_storage::{files, snapshots};
 
-/// The name of the client in `cluster.json`.
-pub(crate) const CLIENT: &str = "agave";
 /// How much of a log's end is searched for bank hashes: some thousand slots.
 const LOG_BYTES: u64 = 1 << 20;
 /// Causes in Agave's log for which the user can do something.
@@ -160,13 +158,11 @@ fn frozen(line: &str) -> Option<(u64, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        Layout,
-        genesis::{
-            accounts::Brought,
-            plan::{make_genesis, tests::plan},
-        },
+    use crate::genesis::{
+        accounts::Brought,
+        plan::{make_genesis, tests::plan},
     };
+    use sundog_console::Layout;
 
     #[test]
     fn the_last_validators_are_agaves_and_a_program_that_is_not_there_is_named() {

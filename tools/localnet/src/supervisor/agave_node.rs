@@ -1,7 +1,7 @@
 //! How a localnet starts an Agave node, and learns its addresses.
 
 use super::{
-    agave::{AgavePorts, CLIENT, make_ledger},
+    agave::{AgavePorts, make_ledger},
     registry::Registry,
 };
 use anyhow::Context as _;
@@ -10,6 +10,7 @@ use std::{
     process::Command,
     time::Duration,
 };
+use sundog_console::cluster::AGAVE_CLIENT;
 use sundog_net::client::Client;
 use sundog_runtime::{Rules, genesis::MAX_GENESIS_BYTES};
 
@@ -24,7 +25,7 @@ pub(crate) fn command(registry: &Registry, node: usize, ports: &AgavePorts) -> a
     let agave = registry.plan.agave.as_ref().context("no node runs Agave")?;
     let mut command = Command::new(&agave.program);
     let file = |name: &str| registry.layout.of_node(node, name);
-    let ledger = file(CLIENT);
+    let ledger = file(AGAVE_CLIENT);
     make_ledger(&registry.layout.genesis(), &ledger)?;
     command
         .arg("--identity")

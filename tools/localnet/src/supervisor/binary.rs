@@ -65,7 +65,7 @@ fn ask(binary: &Path, words: &[&str]) -> anyhow::Result<Answer> {
     let mut command = Command::new(binary);
     // Under the name of another program, Sundog would report that program's version.
     std::os::unix::process::CommandExt::arg0(&mut command, "sundog");
-    command.args(words).env_remove(crate::events::VARIABLE);
+    command.args(words).env_remove(sundog_console::events::VARIABLE);
     command
         .stdin(Stdio::null())
         .stdout(output.try_clone()?)

@@ -1,10 +1,10 @@
 //! Stops a localnet before it fills its disk.
 
-use crate::{
-    Layout,
+use std::fs;
+use sundog_console::{
+    Layout, control,
     events::{self, Code, Problem},
 };
-use std::fs;
 use sundog_platform::usage::disk_space;
 
 /// The space that is left to the user's other programs, and to the nodes' last writes.
@@ -13,8 +13,6 @@ const RESERVE_BYTES_MAX: u64 = 1 << 30;
 const RESERVE_PERCENT_MAX: u64 = 2;
 /// The warning comes at this many times the reserve.
 const WARNING_RESERVES: u64 = 5;
-/// Marks a localnet that the guard has stopped. The file is empty, so that it fits on a full disk.
-const STOPPED: &str = "stopped-for-disk-space";
 
 /// Follows the free space of a localnet's disk.
 #[derive(Default)]
@@ -31,7 +29,7 @@ impl DiskGuard {
             return Ok(None);
         };
         self.check(free_bytes, total_bytes)
-            .inspect_err(|_| drop(fs::File::create(layout.dir.join(STOPPED))))
+            .inspect_err(|_| drop(fs::File::create(layout.stopped_for_disk_space())))
     }
 
     fn check(&mut self, free_bytes: u64, total_bytes: u64) -> Result<Option<String>, Problem> {
@@ -75,23 +73,15 @@ pub fn low_space_mib(layout: &Layout) -> Option<u64> {
     (free_bytes < WARNING_RESERVES * full_reserve(total_bytes)).then_some(free_bytes >> 20)
 }
 
-/// Says so if the guard ended the localnet's last run.
-pub(crate) fn stop_notice(layout: &Layout) -> Option<String> {
-    let (free_bytes, _) = disk_space(&layout.dir).filter(|_| layout.dir.join(STOPPED).exists())?;
-    Some(format!(
-        "the last run stopped because of low disk space, and the disk now has {} MiB free",
-        free_bytes >> 20
-    ))
-}
-
-/// The same for a new run, after which it no longer holds.
+/// Tells a new run if the guard ended the last one. Later commands no longer mention it.
 pub(crate) fn take_stop_notice(layout: &Layout) -> Option<String> {
-    stop_notice(layout).inspect(|_| drop(fs::remove_file(layout.dir.join(STOPPED))))
+    control::low_disk_notice(layout).inspect(|_| drop(fs::remove_file(layout.stopped_for_disk_space())))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sundog_console::cluster::Cluster;
 
     /// One character for each reading of free space, in MiB: `.` for nothing, `w` for a warning and `S` for a stop.
     fn reactions(total_mib: u64, readings: &[u64]) -> String {
@@ -118,13 +108,13 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let layout = Layout::new(directory.path());
         let is_named = || {
-            crate::Cluster::read(&layout.cluster())
+            Cluster::read(&layout.cluster())
                 .unwrap_err()
                 .to_string()
                 .contains("low disk space")
         };
         assert!(!is_named());
-        fs::write(layout.dir.join(STOPPED), "").unwrap();
+        fs::write(layout.stopped_for_disk_space(), "").unwrap();
         assert!(is_named() && take_stop_notice(&layout).is_some());
         assert!(!is_named());
     }

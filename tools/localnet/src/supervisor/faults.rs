@@ -1,9 +1,9 @@
 //! The fault rules of a localnet's nodes, which they read from standard input.
 
 use super::{processes::Processes, registry::Registry};
-use crate::events::{Code, Problem};
 use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
+use sundog_console::events::{Code, Problem};
 use sundog_faults::{Diversion, Endpoint, Fault, LinkOrder, Network};
 use sundog_net::{client::Client, scrape};
 

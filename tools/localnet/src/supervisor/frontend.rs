@@ -2,15 +2,15 @@
 
 use super::{disk_guard, terminal::Terminal};
 use crate::{
-    console::{
-        control::{self, PendingRequest},
-        hub::Hub,
-    },
     directory,
-    ports::reached,
     spec::{Output, RunSpec},
 };
 use std::sync::{Arc, mpsc::Receiver};
+use sundog_console::{
+    control::{self, PendingRequest},
+    hub::Hub,
+    server::reached,
+};
 use sundog_terminal::{say, tell};
 
 pub(crate) struct Frontend {

@@ -6,13 +6,12 @@ use crate::{
         gateway,
         roster::{self, Roster},
     },
-    events::node_down,
-    genesis::outside_stake::has_supermajority,
     staking::Registration,
 };
 use anyhow::ensure;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
+use sundog_console::{events::node_down, staking::has_supermajority};
 use sundog_net::admin::{AdminClient, Scope, SecretKey, SetIdentity};
 use sundog_storage::files;
 

@@ -3,14 +3,13 @@
 //! Their lag is not among the cluster's faults, so `heal` and timers cannot end it. A lagging node refuses bulk sync,
 //! so its lag is suspended while it catches up: after each start, and when it has fallen much further behind.
 
-use crate::Cluster;
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
+use sundog_console::cluster::Cluster;
 use sundog_net::client::Client;
 use sundog_rpc::Commitment;
-use sundog_telemetry::{Cause, State};
 use sundog_types::Slot;
 
 /// How long a start or restore waits for these nodes. They are meant to be behind, so they must not make it fail.
@@ -81,16 +80,6 @@ impl LaggingNode {
     }
 }
 
-/// Removes the symptoms of an intended lag from a node's state, so that the diagnosis sees only real problems.
-pub(crate) fn excuse(state: &mut State) {
-    state
-        .trouble
-        .take_if(|trouble| matches!(trouble.as_str(), "behind" | "catching up"));
-    if state.holds.iter().all(|hold| hold.cause == Cause::Behind) {
-        state.holds.clear();
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,17 +95,5 @@ mod tests {
         assert!(!node.is_due(now + GRACE, true) && node.is_due(now + ASK_EVERY, false) && node.is_due(later, true));
         assert!(node.should_lag(later, true, Some(1_200), 1_400));
         assert!(!node.should_lag(later, true, Some(1_250), 1_800));
-    }
-
-    #[test]
-    fn only_being_behind_is_excused() {
-        for (trouble, remains) in [("behind", false), ("silent", true), ("stranded", true)] {
-            let mut state = State {
-                trouble: Some(trouble.to_owned()),
-                ..State::default()
-            };
-            excuse(&mut state);
-            assert_eq!(state.trouble.is_some(), remains, "{trouble}");
-        }
     }
 }

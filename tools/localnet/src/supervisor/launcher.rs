@@ -3,15 +3,12 @@
 use super::{agave_node, binary, damage, node_process::NodeProcess, registry::Registry};
 use crate::{
     directory::{
-        Claim,
-        builds::NodeBuild,
         roster::{self, Roster},
-        setups::NodeSetup,
+        setups,
     },
-    events::{self, Code, Problem},
     flags::{Flag, environment::variable_of},
     genesis::accounts::Fork,
-    ports::{Ports, Service, reached},
+    ports::{Ports, Service},
     spec::RunSpec,
 };
 use anyhow::{Context as _, ensure};
@@ -22,6 +19,12 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
     time::SystemTime,
+};
+use sundog_console::{
+    claim::Claim,
+    cluster::{builds::NodeBuild, setup::NodeSetup},
+    events::{self, Code, Problem},
+    server::reached,
 };
 use sundog_net::bound::Bound;
 use sundog_platform::{kernel::priority, systemd};
@@ -44,7 +47,7 @@ pub(super) const STRANDED: &str = "stranded";
 pub(super) const STILL_STRANDED: &str = "still-stranded";
 /// The file that tells a resumed node that the user had paused it.
 pub(super) const WAS_PAUSED: &str = "was-paused";
-/// Names the file of [`Layout::starting`](crate::Layout::starting). Unlike a flag, it does not upset an older build.
+/// Names the file of [`Layout::starting`](sundog_console::Layout::starting). Unlike a flag, it does not upset an older build.
 pub const STARTING_VARIABLE: &str = "_SUNDOG_STARTING_FILE";
 
 /// What a node does after one particular start.
@@ -274,7 +277,7 @@ impl Launcher {
                 command.arg(&flag);
             }
         }
-        command.args(setup.flags());
+        command.args(setups::flags(setup));
 
         let stranded = if matches!(boot, Boot::Rejoin) {
             STILL_STRANDED

@@ -4,18 +4,16 @@ use super::{
     damage::Damage,
     faults::Faults,
     identities,
-    interrupt::Interrupt,
     launcher::{self, Boot, Launcher, PORT_TAKEN},
     power_cut,
     processes::Processes,
     registry::Registry,
 };
-use crate::{
-    Ledgers, console::orders::OrderTimers, directory::saves, events::Problem, spec::RunSpec, staking::Registration,
-};
+use crate::{Ledgers, directory::saves, spec::RunSpec, staking::Registration};
 use anyhow::{Context as _, bail, ensure};
 use solana_keypair::Keypair;
 use std::time::{Duration, Instant};
+use sundog_console::{Interrupt, events::Problem, orders::OrderTimers};
 use sundog_faults::{Fault, Region};
 use sundog_net::admin::SetIdentity;
 use sundog_storage::{files, store::FjallStore};

@@ -21,7 +21,6 @@ mod faults;
 pub(crate) mod frontend;
 pub mod hard_fork;
 mod identities;
-pub mod interrupt;
 pub(crate) mod lagging;
 pub(crate) mod launcher;
 pub(crate) mod ledgers;

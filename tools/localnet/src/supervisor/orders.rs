@@ -1,13 +1,13 @@
 //! Carries out the verbs on a localnet, and undoes them when their time is over.
 
 use super::{faults, hard_fork, launcher::Boot, localnet::Localnet, setups};
-use crate::{
-    Ledgers,
-    console::orders,
-    directory::setups::SetupChange,
-    events::{Code, Problem},
-};
+use crate::Ledgers;
 use anyhow::{bail, ensure};
+use sundog_console::{
+    cluster::setup::SetupChange,
+    events::{Code, Problem},
+    orders,
+};
 use sundog_faults::{Act, Fault, FaultCommand, File, Network, NodeFault, Order};
 
 impl Localnet {

@@ -5,12 +5,12 @@ use super::{
     node_process::{NodeProcess, signal},
     registry::Registry,
 };
-use crate::events::node_down;
 use anyhow::{Context as _, bail};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Instant,
 };
+use sundog_console::events::node_down;
 use sundog_platform::kernel::process::Signal;
 
 /// Each change is also recorded in the [`Registry`]. Every collection has at most one entry for a node.

@@ -1,16 +1,7 @@
 //! What is known about a localnet and its nodes. It is the only writer of `cluster.json`.
 
-use super::agave;
 use crate::{
-    Cluster, ClusterNode, Layout,
-    directory::{
-        builds::NodeBuild,
-        gateway,
-        overview::{History, Overview},
-        roster::Roster,
-        setups::{NodeSetup, Setups},
-    },
-    events::{Code, Problem},
+    directory::{gateway, roster::Roster, setups::Setups},
     flags::Flag,
     genesis::plan::Plan,
     spec::RunSpec,
@@ -18,6 +9,11 @@ use crate::{
 use anyhow::bail;
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, net::SocketAddr, ops::Range};
+use sundog_console::{
+    Layout,
+    cluster::{AGAVE_CLIENT, Cluster, ClusterNode, builds::NodeBuild, overview::Overview, setup::NodeSetup},
+    events::{Code, Problem},
+};
 use sundog_faults::Region;
 use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::{files, unflushed};
@@ -60,7 +56,7 @@ impl Registry {
             resumed: !plan.untried,
             modes,
             slot_ms: plan.slot_ms,
-            history: History::of(&plan),
+            history: plan.history(),
         };
         let mut registry = Self {
             layout: layout.clone(),
@@ -98,9 +94,9 @@ impl Registry {
         let name = Layout::node_name(self.count());
         let is_agave = self.is_agave(self.count());
         self.cluster.nodes.push(ClusterNode {
-            client: is_agave.then(|| agave::CLIENT.to_owned()),
+            client: is_agave.then(|| AGAVE_CLIENT.to_owned()),
             log: format!("{name}/validator.log"),
-            ledger: format!("{name}/{}", if is_agave { agave::CLIENT } else { "ledger" }),
+            ledger: format!("{name}/{}", if is_agave { AGAVE_CLIENT } else { "ledger" }),
             region: self.plan.region_of(self.count()),
             name,
             ..ClusterNode::default()

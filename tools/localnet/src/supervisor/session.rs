@@ -6,7 +6,6 @@ use super::{
     disk_guard::DiskGuard,
     frontend::Frontend,
     hard_fork,
-    interrupt::Interrupt,
     launcher::Boot,
     localnet::Localnet,
     log_stream::LogStream,
@@ -19,16 +18,10 @@ use super::{
     watch::Watch,
 };
 use crate::{
-    Cluster, Ledgers,
+    Ledgers,
     collecting::{self, Collecting},
-    console::{
-        control::{self, PendingRequest, Request},
-        faucet,
-        hub::Hub,
-    },
-    directory::{self, builds::NodeBuild, urls::Urls},
+    directory::{self, roster::Roster},
     embedded::conditions::Conditions,
-    events::{self, Event},
     flags::Flag,
     spec::{Output, RunSpec},
     staking::Registrar,
@@ -40,6 +33,14 @@ use std::{
         mpsc::{Receiver, RecvTimeoutError},
     },
     time::Duration,
+};
+use sundog_console::{
+    Interrupt,
+    cluster::{Cluster, builds::NodeBuild, urls::Urls},
+    control::{self, PendingRequest, Request},
+    events::{self, Event},
+    faucet,
+    hub::Hub,
 };
 use sundog_debug::coverage::Collector;
 use sundog_net::page::Source;
@@ -269,7 +270,11 @@ impl<'a> Session<'a> {
             .warnings
             .drain(..)
             .for_each(|warning| self.terminal.warn(&events::warning(&warning)));
-        self.hub.show(&registry.cluster)?;
+        self.hub.show(&registry.cluster, || {
+            Roster::read(&self.run.layout, registry.cluster.nodes.len())
+                .map(|roster| roster.vacant())
+                .unwrap_or_default()
+        })?;
         self.unwritten |= self.watch.ready && agave_node::learn_addresses(registry);
         self.watch
             .look(&registry.cluster, &processes.awaited(registry), self.terminal);

@@ -1,9 +1,10 @@
 //! Changes the build and the settings of single nodes.
 
 use super::{binary, launcher::Boot, localnet::Localnet, registry::Registry};
-use crate::directory::setups::{self, BINARY_VARIABLE, NodeSetup, SetupChange};
+use crate::directory::setups::{self, BINARY_VARIABLE};
 use anyhow::{Context as _, bail, ensure};
 use std::path::Path;
+use sundog_console::cluster::setup::{NodeSetup, SetupChange};
 use sundog_faults::Region;
 
 /// Checks the remembered setups before a start, and gives every node `binary` if there is one.
@@ -102,11 +103,14 @@ pub(super) fn add(
 
 /// A node's setup after a change, once its binary has accepted it.
 fn checked(localnet: &Localnet, node: usize, change: &SetupChange) -> anyhow::Result<NodeSetup> {
-    let mut setup = localnet.registry.setups.of(node).changed(change)?;
+    let mut setup = setups::changed(&localnet.registry.setups.of(node), change)?;
     let own = localnet.launcher.program();
     setup
         .binary
         .take_if(|binary| binary.canonicalize().is_ok_and(|file| file == own));
-    binary::check(setup.binary.as_deref().unwrap_or(own), &Vec::from_iter(setup.flags()))?;
+    binary::check(
+        setup.binary.as_deref().unwrap_or(own),
+        &Vec::from_iter(setups::flags(&setup)),
+    )?;
     Ok(setup)
 }

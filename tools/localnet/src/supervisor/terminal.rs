@@ -1,7 +1,6 @@
 //! What a localnet prints while it runs. Printing has its own thread, so that a reader that is slow, halted or gone
 //! does not hold up the localnet.
 
-use crate::console::hub::Hub;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{
     fmt::Display,
@@ -13,6 +12,7 @@ use std::{
     },
     time::Duration,
 };
+use sundog_console::hub::Hub;
 use sundog_terminal::{invocation::Invocation, tell};
 
 /// Lines that can wait for a reader: minutes of slots. When full, further lines are dropped.

@@ -1,15 +1,16 @@
 //! Watches a running localnet: says when it is ready, and prints a line per slot.
 
 use super::{clock_wait::ClockWait, lagging, launcher::STILL_STRANDED, terminal::Terminal};
-use crate::{
-    Cluster, ClusterNode, Layout,
-    directory::{
-        gateway,
+use crate::directory::gateway;
+use solana_signer::Signer as _;
+use std::time::{Duration, Instant};
+use sundog_console::{
+    Layout,
+    cluster::{
+        Cluster, ClusterNode,
         urls::{self, Urls},
     },
 };
-use solana_signer::Signer as _;
-use std::time::{Duration, Instant};
 use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_runtime::genesis::ChainSettings;

@@ -1,13 +1,10 @@
 //! The stakes, settings and files of new and continued localnets.
 
 use super::*;
-use crate::{
-    Layout,
-    genesis::{
-        accounts::{Brought, table},
-        outside_stake,
-        plan::{Plan, make_genesis, tests::plan},
-    },
+use crate::genesis::{
+    accounts::{Brought, table},
+    outside_stake,
+    plan::{Plan, make_genesis, tests::plan},
 };
 use solana_sdk_ids::{stake, vote};
 use solana_signer::Signer as _;
@@ -16,6 +13,7 @@ use solana_stake_interface::{
     state::{Delegation, Meta, Stake, StakeStateV2},
 };
 use std::{cell::RefCell, fs, path::PathBuf};
+use sundog_console::Layout;
 use sundog_runtime::genesis::{ChainSettings, GenesisConfig, MAX_GENESIS_BYTES};
 use sundog_storage::files;
 use sundog_types::LAMPORTS_PER_SOL;

@@ -4,7 +4,7 @@ use super::{
     cloning::{Response, lookup, provider},
     *,
 };
-use crate::{Layout, supervisor::registry::Registry};
+use crate::supervisor::registry::Registry;
 use solana_sdk_ids::{feature, system_program};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,6 +12,7 @@ use std::{
     path::PathBuf,
     sync::{Arc, Mutex},
 };
+use sundog_console::Layout;
 use sundog_runtime::rules::gate_address;
 use sundog_runtime::{
     Rules,
@@ -179,7 +180,7 @@ impl Rig {
         let interrupt = Interrupt::default();
         let LocalnetSpec { chain, fork, run } = LocalnetSpec::resolve(args, &Environment::default(), &interrupt)?;
 
-        let plan = directory::prepare(&Claim::take(&run.layout, &interrupt)?, chain, &|_| ())?;
+        let plan = directory::prepare(&directory::claim(&run.layout, &interrupt)?, chain, &|_| ())?;
         fork.expect("--fork is set").into_source()?;
         Registry::open(&run, plan)?.mark_tried();
         let genesis = sundog_storage::files::read_genesis(&run.layout.genesis())?;

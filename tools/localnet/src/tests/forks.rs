@@ -4,16 +4,14 @@ use super::{
     cloning::{Response, lookup, provider},
     *,
 };
-use crate::{
-    Layout,
-    genesis::accounts::{Source, SourceFacts},
-};
+use crate::genesis::accounts::{Source, SourceFacts};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use std::{
     cell::RefCell,
     collections::BTreeMap,
     sync::{Arc, Mutex},
 };
+use sundog_console::Layout;
 use sundog_net::fork::{Fetched, Lookup, Rule, Upstream as _};
 use sundog_rpc::fork::{Scan, Selection};
 use sundog_runtime::genesis::GenesisConfig;

@@ -1,6 +1,6 @@
 //! Tests of the whole way from flags to a localnet's directory, without starting nodes.
 
-pub(crate) mod cloning;
+mod cloning;
 mod directories;
 mod fork_gates;
 mod forks;
@@ -8,9 +8,7 @@ mod mainnet;
 mod options;
 
 use crate::{
-    Cluster, ClusterNode, Interrupt, StartArgs,
-    console::control,
-    directory::{self, Claim},
+    StartArgs, directory,
     flags::{Persona, environment::Environment},
     genesis::plan::{Plan, tests::parsed},
     spec::{LocalnetSpec, RunSpec},
@@ -20,6 +18,11 @@ use solana_account::Account;
 use solana_account_decoder::{UiAccountEncoding, encode_ui_account};
 use solana_address::Address;
 use std::path::Path;
+use sundog_console::{
+    Interrupt,
+    cluster::{Cluster, ClusterNode},
+    control,
+};
 
 pub(crate) fn in_directory(directory: &Path, line: &[&str]) -> Result<StartArgs, String> {
     Ok(StartArgs {
@@ -32,7 +35,7 @@ pub(crate) fn in_directory(directory: &Path, line: &[&str]) -> Result<StartArgs,
 pub(crate) fn prepare(args: StartArgs, notify: &dyn Fn(&str)) -> anyhow::Result<(Plan, RunSpec)> {
     let LocalnetSpec { chain, run, .. } = LocalnetSpec::resolve(args, &Environment::default(), &Interrupt::default())?;
     run.notices.iter().for_each(|line| notify(line));
-    let plan = directory::prepare(&Claim::take(&run.layout, &Interrupt::default())?, chain, notify)?;
+    let plan = directory::prepare(&directory::claim(&run.layout, &Interrupt::default())?, chain, notify)?;
     Ok((plan, run))
 }
 

@@ -239,7 +239,7 @@ impl Rig {
         let LocalnetSpec { chain, fork, run } = LocalnetSpec::resolve(args, &self.environment, &Interrupt::default())?;
         self.said = [&run.warnings[..], &run.notices].concat().join("\n");
 
-        let claim = Claim::take(&run.layout, &Interrupt::default())?;
+        let claim = directory::claim(&run.layout, &Interrupt::default())?;
         let mut registry = Registry::open(&run, directory::prepare(&claim, chain, &|_| ())?)?;
         let mut launcher = Launcher::new(&run, &claim, Ports::reserve(&run.ports, &run.layout.dir)?, fork)?;
         launcher.ports.assign(0)?;
@@ -569,4 +569,14 @@ proptest::proptest! {
             }
         }
     }
+}
+
+#[test]
+fn a_wrong_value_names_its_flag_and_leaves_out_the_usage() {
+    let error = sundog_terminal::invocation::parse::<StartArgs>(["--validators=99"])
+        .err()
+        .unwrap();
+    let problem = sundog_console::events::Problem::of_arguments(error);
+    assert_eq!(json!(problem)["parts"][1]["flag"], "--validators");
+    assert_eq!(problem.to_string().lines().count(), 1, "{problem}");
 }

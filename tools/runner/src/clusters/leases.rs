@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use sundog_localnet::Interrupt;
+use sundog_console::Interrupt;
 use sundog_types::lock;
 
 /// Clusters that run at once. A further one fails to start.

@@ -10,7 +10,8 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
 };
-use sundog_localnet::{Layout, continues, hosted};
+use sundog_console::Layout;
+use sundog_localnet::{continues, hosted};
 use tempfile::TempDir;
 
 /// Stopped ledgers that can resume. The oldest is removed first.

@@ -29,10 +29,11 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
+use sundog_console::{Interrupt, Layout};
 use sundog_debug::coverage::Collector;
 use sundog_gateway::{journal::Record, plan::Plan};
 use sundog_localnet::{
-    AnchorSetup, FlagLine, Interrupt, Layout,
+    AnchorSetup, FlagLine,
     collecting::{self, Collecting},
 };
 use sundog_terminal::tell;

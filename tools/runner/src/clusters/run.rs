@@ -22,9 +22,10 @@ use std::{
     thread::Scope,
     time::{Duration, Instant},
 };
+use sundog_console::{Interrupt, Layout, cluster::Cluster};
 use sundog_gateway::{Listeners, Output, journal::Record, plan::Plan};
 use sundog_localnet::{
-    Cluster, FlagLine, Interrupt, Layout,
+    FlagLine,
     collecting::TRACE_VARIABLE,
     continues,
     hosted::HostedLocalnet,

@@ -17,11 +17,11 @@ use std::{
     process::ExitCode,
     sync::{Arc, Mutex},
 };
+use sundog_console::Interrupt;
 use sundog_debug::{
     compare::{Build, Comparer, report::Comparison},
     coverage::Collector,
 };
-use sundog_localnet::Interrupt;
 use sundog_queries::text::counted;
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, say, say_json, tell};

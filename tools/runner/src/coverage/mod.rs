@@ -14,11 +14,11 @@ use std::{
     process::ExitCode,
 };
 use suite::{Executions, SuiteArgs};
+use sundog_console::Interrupt;
 use sundog_debug::{
     Workspace,
     coverage::{Collector, Coverage, Survey},
 };
-use sundog_localnet::Interrupt;
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, say, say_json, tell};
 use verdict::{FAILED, Thresholds};

@@ -14,13 +14,10 @@ use std::{
     path::{Path, PathBuf},
     time::Duration,
 };
+use sundog_console::{Interrupt, debugging};
 use sundog_debug::{Workspace, coverage::Collector};
 use sundog_gateway::plan::Plan;
-use sundog_localnet::{
-    Interrupt,
-    collecting::{self, TRACE_VARIABLE},
-    debugging,
-};
+use sundog_localnet::collecting::{self, TRACE_VARIABLE};
 use sundog_terminal::invocation::meant;
 use sundog_types::lock;
 

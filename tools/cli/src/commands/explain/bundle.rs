@@ -2,7 +2,7 @@
 
 use super::output::Output;
 use serde_json::json;
-use sundog_localnet::nodes::Nodes;
+use sundog_console::nodes::Nodes;
 use sundog_net::client::{Client, RequestError};
 use sundog_queries::Unanswered;
 use sundog_rpc::{

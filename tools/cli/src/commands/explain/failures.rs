@@ -6,7 +6,7 @@ use super::{
 };
 use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
-use sundog_localnet::nodes::Nodes;
+use sundog_console::nodes::Nodes;
 use sundog_net::page::WorkspaceIdls;
 use sundog_queries::{
     failures::{FailureKind, FailureReport},

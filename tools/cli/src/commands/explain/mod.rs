@@ -15,7 +15,7 @@ use output::Output;
 use serde_json::json;
 use std::path::PathBuf;
 use story::Story;
-use sundog_localnet::{debugging, genesis::workspace, nodes::Nodes};
+use sundog_console::{debugging, nodes::Nodes, workspace};
 use sundog_net::page::WorkspaceIdls;
 use sundog_telemetry::trace::Journey;
 use sundog_terminal::{invocation::meant, tell};

@@ -4,8 +4,11 @@ use super::{graph::Graph, svg};
 use crate::query::nodes::warn_of;
 use anyhow::{Context as _, bail};
 use std::{path::Path, time::Duration};
-use sundog_localnet::nodes::{Nodes, why_silent};
-use sundog_localnet::{Cluster, ClusterNode, Layout};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+    nodes::{Nodes, why_silent},
+};
 use sundog_net::client::Client;
 use sundog_queries::{Silence, Source as _, Unanswered};
 use sundog_shell::run::pushes::PushPage;

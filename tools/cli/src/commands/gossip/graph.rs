@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_localnet::ClusterNode;
+use sundog_console::cluster::ClusterNode;
 use sundog_shell::run::pushes::PushPage;
 
 /// How many guests are drawn at most; the others are only counted.

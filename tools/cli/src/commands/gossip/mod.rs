@@ -23,8 +23,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_bootstrap::spy::Spy;
-use sundog_localnet::nodes::Nodes;
-use sundog_localnet::{Cluster, Layout, console::control};
+use sundog_console::{Layout, cluster::Cluster, control, nodes::Nodes};
 use sundog_terminal::{json, say, screen::Screen};
 use sundog_types::Pubkey;
 use table::Seen;
@@ -388,7 +387,7 @@ mod tests {
                 .collect::<Vec<SocketAddr>>()
         };
         // Of four nodes, one is paused and one does not run.
-        let node = |at: u16| sundog_localnet::ClusterNode {
+        let node = |at: u16| sundog_console::cluster::ClusterNode {
             name: format!("node-{at}"),
             pid: (at < 3).then_some(7),
             gossip: format!("127.0.0.1:{}", 8_000 + 10 * at),

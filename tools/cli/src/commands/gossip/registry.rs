@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_bootstrap::spy::Sighting;
-use sundog_localnet::nodes::why_silent;
+use sundog_console::nodes::why_silent;
 use sundog_net::client::Client;
 use sundog_queries::text::counted;
 use sundog_rpc::peers::{PATH, PeerFacts, PeerList};

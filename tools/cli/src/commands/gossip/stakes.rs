@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_bootstrap::spy::Sighting;
-use sundog_localnet::console::remote::Contact;
+use sundog_console::remote::Contact;
 use sundog_net::client::{Client, VoteAccounts};
 use sundog_rpc::Commitment;
 use sundog_types::Pubkey;

@@ -4,7 +4,7 @@ use super::{registry::Registry, stakes::Stakes, traffic::Traffic};
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
 use sundog_bootstrap::spy::{Sighting, Spy};
-use sundog_localnet::nodes::Nodes;
+use sundog_console::nodes::Nodes;
 use sundog_queries::{Silence, text::counted};
 use sundog_terminal::table::{Column, Table};
 use sundog_types::{

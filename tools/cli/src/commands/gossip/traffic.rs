@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _};
-use sundog_localnet::nodes::Nodes;
+use sundog_console::nodes::Nodes;
 use sundog_platform::clock::unix_ms;
 use sundog_queries::{
     Reply, Unanswered,

@@ -11,7 +11,10 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
 };
-use sundog_localnet::{Cluster, ClusterNode, Layout};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+};
 use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_shell::run::written::{Written, WrittenAccount};

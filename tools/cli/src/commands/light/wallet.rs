@@ -10,13 +10,13 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
+use sundog_console::Layout;
 use sundog_join::{OFFER_BYTES_MAX, Offer, stakes_of};
 use sundog_ledger::MemoryStore;
 use sundog_light::{
     AllAccounts, AncestryError, Anchor, Certificate, Checkpoint, Confirmed, Refusal, State, Trust, verify_ancestry,
     wire,
 };
-use sundog_localnet::Layout;
 use sundog_net::{
     client::{Client, RequestError},
     roots::Roots,

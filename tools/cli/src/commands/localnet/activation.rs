@@ -4,7 +4,7 @@ use super::cheats;
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
-use sundog_localnet::{Cluster, Layout, nodes::Nodes};
+use sundog_console::{Layout, cluster::Cluster, nodes::Nodes};
 use sundog_net::client::Client;
 use sundog_queries::{
     Query,

@@ -10,7 +10,8 @@ use std::{
     time::Duration,
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
-use sundog_localnet::{Layout, genesis::accounts::program, nodes::Nodes};
+use sundog_console::{Layout, nodes::Nodes};
+use sundog_localnet::genesis::accounts::program;
 use sundog_net::client::{Client, WithContext};
 use sundog_queries::{features::GateState, query};
 use sundog_runtime::genesis::check_program;

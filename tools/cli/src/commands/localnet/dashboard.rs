@@ -3,9 +3,8 @@
 use anyhow::Context as _;
 use clap::Args;
 use std::{path::PathBuf, time::Duration};
-use sundog_localnet::{
-    Interrupt, Layout,
-    console::control,
+use sundog_console::{
+    Interrupt, Layout, control,
     recording::{check_replay_file, gather, unwritable, write_replay},
 };
 use sundog_terminal::{invocation::meant, live, say, tell};

@@ -2,7 +2,8 @@
 
 use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
-use sundog_localnet::{Cluster, Layout, console::control, directory::gateway};
+use sundog_console::{Layout, cluster::Cluster, control};
+use sundog_localnet::directory::gateway;
 use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_terminal::{invocation::Invocation, progress, say};

@@ -22,19 +22,21 @@ use std::{
     collections::VecDeque,
     path::{Path, PathBuf},
 };
+use sundog_console::{
+    Layout,
+    cluster::Cluster,
+    control::{self, Request},
+    events::{self, Problem},
+    orders,
+};
 use sundog_faults::{Order, Region};
 use sundog_localnet::{
-    Cluster, Layout, Ledgers, StartArgs,
-    console::{
-        control::{self, Request},
-        orders,
-    },
+    Ledgers, StartArgs,
     directory::{
         self, saves,
         search::{self, USUAL_DIR},
     },
     embedded::stand_in,
-    events::{self, Problem},
     flags::{Persona, environment::Environment, no_op, test_validator},
     staking,
 };
@@ -171,8 +173,8 @@ pub(crate) fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: 
         _ => sundog_localnet::start(args.clone(), &environment, ledgers),
     };
     done.map_err(|error| {
-        Problem::of(&error)
-            .spelled_for(args.persona)
+        args.persona
+            .respell(Problem::of(&error))
             .reworded(&args.invocation())
             .into()
     })

@@ -2,12 +2,13 @@
 
 use anyhow::{Context as _, bail};
 use std::time::{Duration, Instant};
-use sundog_faults::{Act, FaultCommand};
-use sundog_localnet::{
-    Cluster, ClusterNode, Layout,
-    console::control::{self, Request},
-    directory::{kept_plan, setups::SetupChange},
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode, setup::SetupChange},
+    control::{self, Request},
 };
+use sundog_faults::{Act, FaultCommand};
+use sundog_localnet::directory::kept_plan;
 use sundog_net::client::Client;
 use sundog_rpc::Commitment;
 use sundog_terminal::{invocation::Invocation, progress, say, tell};

@@ -3,10 +3,14 @@
 use crate::node_settings::{self, Origin};
 use clap::Args;
 use std::path::PathBuf;
-use sundog_localnet::{
-    Cluster, Layout,
-    directory::setups::{NodeSetup, SetupChange, binary_path},
+use sundog_console::{
+    Layout,
+    cluster::{
+        Cluster,
+        setup::{NodeSetup, SetupChange},
+    },
 };
+use sundog_localnet::directory::setups::binary_path;
 
 // A doc comment here would replace the help of the commands that take these options.
 #[derive(Args, Clone, Default, PartialEq, Eq)]

@@ -9,15 +9,13 @@ use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
+use sundog_console::{Interrupt, Layout, claim, cluster::Cluster, control, events::Event};
 use sundog_localnet::{
-    Cluster, Layout, StartArgs,
-    console::control,
-    directory,
-    events::Event,
+    StartArgs, directory,
     flags::{conceal, environment::Environment, no_op},
     predecessor,
     spec::unmet,
-    supervisor::{interrupt::Interrupt, node_process::signal, terminal::Terminal, watch::Watch},
+    supervisor::{node_process::signal, terminal::Terminal, watch::Watch},
 };
 use sundog_platform::kernel::process::Signal;
 use sundog_storage::{disk, files};
@@ -47,7 +45,7 @@ pub(crate) fn run(args: &StartArgs, environment: &Environment, seconds: u64) -> 
     }
     let runs = control::answers(layout);
     if runs && (args.reset || control::is_console(layout)) {
-        bail!(directory::taken(layout));
+        bail!(claim::taken(layout));
     }
     if runs {
         until_ready(

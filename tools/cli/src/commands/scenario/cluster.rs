@@ -4,14 +4,15 @@ use anyhow::{Context as _, bail, ensure};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{path::Path, time::Duration};
-use sundog_faults::notation::listed;
-use sundog_localnet::{
-    Cluster, Interrupt, Layout, LocalStage,
-    console::{control, orders},
-    directory::{hosts::ConsoleInfo, overview::Overview},
+use sundog_console::{
+    Interrupt, Layout,
+    cluster::{Cluster, hosts::ConsoleInfo, overview::Overview},
+    control,
     nodes::none_awake,
-    transfer,
+    orders, transfer,
 };
+use sundog_faults::notation::listed;
+use sundog_localnet::LocalStage;
 use sundog_net::client::Client;
 use sundog_scenario::{Protocol, Scenario};
 use sundog_storage::files;

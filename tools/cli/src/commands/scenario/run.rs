@@ -14,10 +14,11 @@ use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
 };
-use sundog_localnet::{
-    Interrupt, Layout, LocalStage, OwnLocalnet,
+use sundog_console::{
+    Interrupt, Layout,
     recording::{check_replay_file, write_replay},
 };
+use sundog_localnet::{LocalStage, OwnLocalnet};
 use sundog_scenario::{
     Broken, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Period, Protocol, RECOVERS, Report, Scenario, Verdict, junit,
 };

@@ -3,7 +3,7 @@
 use crate::heartbeat::Heartbeat;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{fmt::Display, ops::Range, time::Duration};
-use sundog_localnet::Interrupt;
+use sundog_console::Interrupt;
 use sundog_queries::text::counted;
 use sundog_terminal::tell;
 

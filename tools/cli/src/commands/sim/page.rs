@@ -2,9 +2,9 @@
 
 use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
+use sundog_console::recording::write_replay;
 use sundog_explorer::{Records, mechanisms, numbers};
 use sundog_ledger::{Ledger, MemoryStore};
-use sundog_localnet::recording::write_replay;
 use sundog_net::page::Lookup;
 use sundog_queries::{Answer, NodeId, Question};
 use sundog_sim::World;

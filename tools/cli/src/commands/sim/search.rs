@@ -8,7 +8,7 @@ use std::{
     ops::Range,
     path::{Path, PathBuf},
 };
-use sundog_localnet::Interrupt;
+use sundog_console::Interrupt;
 use sundog_queries::text::counted;
 use sundog_scenario::{Broken, Scenario, shrink};
 use sundog_sim::search::Trial;

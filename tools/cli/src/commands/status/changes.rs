@@ -1,9 +1,6 @@
 //! What an upgrade has changed in a cluster: the builds of its nodes, and its feature gates.
 
-use sundog_localnet::{
-    Cluster,
-    directory::{builds::NodeBuild, overview::Overview},
-};
+use sundog_console::cluster::{Cluster, builds::NodeBuild, overview::Overview};
 use sundog_queries::features::FeatureReport;
 
 /// A gate may have shortened the slots since the genesis.

@@ -1,10 +1,14 @@
 //! Asks a running localnet how it is, and warns before a command that can halt it.
 
 use std::time::{Duration, Instant};
-use sundog_faults::{Fault, FaultCommand, NodeFault, Withheld};
-use sundog_localnet::{
-    Cluster, Layout, console::control, directory::hosts::ConsoleInfo, genesis::plan::Plan, recording::ASK_EVERY,
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, hosts::ConsoleInfo},
+    control,
+    recording::ASK_EVERY,
 };
+use sundog_faults::{Fault, FaultCommand, NodeFault, Withheld};
+use sundog_localnet::genesis::plan::Plan;
 use sundog_runtime::genesis::leaders_ahead;
 use sundog_telemetry::Diagnosis;
 use sundog_types::ConsensusKind;

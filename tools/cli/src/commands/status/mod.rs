@@ -12,17 +12,20 @@ use clap::Args;
 use serde::Serialize;
 use solana_rpc_client_types::response::RpcContactInfo;
 use std::{collections::BTreeMap, fmt::Display, time::Duration};
-use sundog_faults::{Network, NodeFault};
-use sundog_localnet::{
-    Cluster, Layout,
-    directory::{
+use sundog_console::{
+    Layout,
+    cluster::{
+        Cluster,
         builds::NodeBuild,
         gateway::GatewayInfo,
         hosts::Host,
         overview::Overview,
-        roster::Roster,
         urls::{self, Urls},
     },
+};
+use sundog_faults::{Network, NodeFault};
+use sundog_localnet::{
+    directory::roster::Roster,
     staking,
     supervisor::{agave, clock_ahead, disk_guard},
 };
@@ -168,7 +171,7 @@ pub(crate) fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> an
     compare(&mut nodes);
 
     let Cluster { gateway, console, .. } = &cluster;
-    let features = sundog_localnet::nodes::features(&cluster);
+    let features = sundog_console::nodes::features(&cluster);
     let chain = Some(changes::with_slot_time(cluster.chain.clone(), features.as_ref()));
     let low_disk_space_mib = disk_guard::low_space_mib(layout).filter(|_| console.is_none());
     let low_disk = low_disk_space_mib

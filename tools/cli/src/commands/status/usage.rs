@@ -1,7 +1,10 @@
 //! What a node's process takes of its machine.
 
 use std::time::{Duration, Instant};
-use sundog_localnet::{Cluster, ClusterNode, Layout};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+};
 use sundog_net::{client::Client, scrape};
 use sundog_platform::usage::{cpu_seconds, disk_bytes, memory_bytes};
 

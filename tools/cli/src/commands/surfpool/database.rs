@@ -9,7 +9,8 @@ use std::{
     fs,
     path::{Path, PathBuf},
 };
-use sundog_localnet::{Layout, console::control, directory};
+use sundog_console::{Layout, claim, control};
+use sundog_localnet::directory;
 use sundog_storage::files;
 use sundog_terminal::invocation::meant;
 
@@ -55,7 +56,7 @@ pub(crate) fn select(usual: &Path, kept: Option<&Path>) -> anyhow::Result<()> {
         return Ok(());
     }
     let layout = Layout::new(usual);
-    ensure!(!control::answers(&layout), directory::taken(&layout));
+    ensure!(!control::answers(&layout), claim::taken(&layout));
 
     // The other directory may hold a fork's cache and saves, so it is set aside.
     let parked = usual.with_added_extension("without-db");

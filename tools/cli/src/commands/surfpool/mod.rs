@@ -14,9 +14,8 @@ use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use start::Start;
 use std::path::{Path, PathBuf};
-use sundog_localnet::{
-    Cluster, Layout, Ledgers, console::control, embedded::stand_in, flags::Persona, genesis::workspace,
-};
+use sundog_console::{Layout, cluster::Cluster, control, workspace};
+use sundog_localnet::{Ledgers, embedded::stand_in, flags::Persona};
 use sundog_terminal::{
     invocation::{self, Invocation},
     tell,

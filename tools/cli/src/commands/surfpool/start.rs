@@ -7,8 +7,8 @@ use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
 };
-use sundog_localnet::genesis::{
-    accounts::address,
+use sundog_console::{
+    address,
     workspace::{Fixtures, Workspace},
 };
 use sundog_runtime::{

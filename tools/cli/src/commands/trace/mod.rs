@@ -9,7 +9,7 @@ use anyhow::ensure;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 use std::time::{Duration, Instant};
-use sundog_localnet::{Cluster, nodes::Nodes, transfer};
+use sundog_console::{cluster::Cluster, nodes::Nodes, transfer};
 use sundog_queries::{Unanswered, query};
 use sundog_telemetry::trace::{ForkOutcome, Journey, Mechanism, Status, Step, Tone};
 use sundog_terminal::{progress::Spinner, say, say_json, style};

@@ -7,9 +7,9 @@ use std::{
     path::Path,
     time::{Duration, Instant},
 };
-use sundog_localnet::{
+use sundog_console::{
     Layout,
-    console::control::{self, Request},
+    control::{self, Request},
 };
 use sundog_net::admin::{AdminClient, RpcService};
 use sundog_platform::kernel::process::{self, Signal};

@@ -22,7 +22,7 @@ use std::{
 };
 use sundog_bootstrap::entrypoints::Entrypoints;
 use sundog_config::Settings;
-use sundog_localnet::Layout;
+use sundog_console::Layout;
 use sundog_net::{
     admin::{AdminClient, RpcService},
     sockets::PortTaken,

@@ -15,7 +15,7 @@ use std::{
     thread,
     time::Duration,
 };
-use sundog_localnet::Cluster;
+use sundog_console::cluster::Cluster;
 use sundog_net::client::{CallError, Client, RequestError};
 use sundog_terminal::{
     json, say, say_json,

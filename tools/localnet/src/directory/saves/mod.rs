@@ -9,9 +9,9 @@ mod without_checksums;
 
 pub use store::Store;
 
-use crate::supervisor::interrupt::Interrupt;
 use disk::Step;
 use std::io;
+use sundog_console::Interrupt;
 
 const NAME_CHARS_MAX: usize = 64;
 

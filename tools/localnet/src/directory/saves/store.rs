@@ -16,17 +16,16 @@ use super::{
     manifest::{self, Contents, Manifest},
     without_checksums,
 };
-use crate::{
-    Layout,
-    directory::node_files,
-    events::{Code, Problem},
-    genesis::plan::Plan,
-};
+use crate::{directory::node_files, genesis::plan::Plan};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
     path::{Path, PathBuf},
+};
+use sundog_console::{
+    Layout,
+    events::{Code, Problem},
 };
 use sundog_storage::ledger_files::ownership::is_state;
 

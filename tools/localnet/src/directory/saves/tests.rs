@@ -6,13 +6,14 @@ use super::{
     manifest::Manifest,
     name,
 };
-use crate::{Layout, genesis::plan::tests::plan};
+use crate::genesis::plan::tests::plan;
 use std::{
     cell::Cell,
     collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
 };
+use sundog_console::Layout;
 use sundog_storage::{files, store::FjallStore, tower_file::TowerFile};
 use sundog_types::{
     Pubkey, Slot,
@@ -334,7 +335,7 @@ fn a_copy_has_the_same_bytes_around_and_after_runs_of_zeros() {
 
 #[test]
 fn a_signal_ends_a_save_and_leaves_the_directory_as_it_was() {
-    let (fixture, interrupt) = (Fixture::new(), crate::Interrupt::default());
+    let (fixture, interrupt) = (Fixture::new(), sundog_console::Interrupt::default());
     let before = tree(&fixture.layout.dir);
     interrupt.ask();
     let error = fixture

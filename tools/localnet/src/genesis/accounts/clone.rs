@@ -1,7 +1,6 @@
 //! Accounts that are copied from a running cluster.
 
 use super::{
-    address,
     download::Download,
     lookup_table,
     remote::{Progress, Remote},
@@ -13,6 +12,7 @@ use serde_json::json;
 use solana_account::Account;
 use solana_address::Address;
 use std::collections::{BTreeMap, BTreeSet};
+use sundog_console::address;
 use sundog_runtime::{
     Rules,
     genesis::{GenesisConfig, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, code_address, is_active_gate},

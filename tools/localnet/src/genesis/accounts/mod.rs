@@ -1,6 +1,5 @@
 //! Accounts and programs that people bring along to a genesis, named as for `solana-test-validator`.
 
-mod address;
 mod brought;
 mod clone;
 mod download;
@@ -11,8 +10,8 @@ mod lookup_table;
 pub mod program;
 mod remote;
 mod snapshot;
+mod wallet;
 
-pub use address::{address, wallet};
 pub(crate) use brought::Brought;
 pub use dump::decode;
 pub(crate) use fork::CACHE_ONLY;
@@ -20,14 +19,12 @@ pub use fork::Fork;
 pub(crate) use fork::GateDoubt;
 pub(crate) use fork::{ForkArgs, SourceFacts};
 pub use remote::{Console, Progress};
+pub use wallet::wallet;
 #[cfg(test)]
 pub(crate) use {download::Download, fork::Source, lookup_table::tests::table, remote::Remote};
 
-use super::workspace::{Build, Builds};
-use crate::{
-    events::{self, Code, Problem},
-    flags::feature_choice::FeatureChoice,
-};
+use super::builds::{Build, Builds};
+use crate::flags::feature_choice::FeatureChoice;
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use solana_account::Account;
@@ -36,6 +33,10 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     time::Duration,
+};
+use sundog_console::{
+    address,
+    events::{self, Code, Problem},
 };
 use sundog_runtime::{
     bank::missing_syscalls,
@@ -423,8 +424,9 @@ fn dumps_in(directory: &Path) -> anyhow::Result<Vec<(Address, Account)>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::genesis::{Founder, GenesisPlan, InflationKind};
+    use crate::genesis::{GenesisPlan, InflationKind};
     use solana_keypair::Keypair;
+    use sundog_console::staking::StakedValidator;
 
     const SOMEONE: &str = "9hgprgZiRWmy8KkfvUuaVkDGrqo9GzeXMohwq6BazgUY";
 
@@ -434,7 +436,7 @@ mod tests {
 
     fn genesis(faucet: Address, brought: Brought) -> GenesisConfig {
         let plan = GenesisPlan {
-            founders: vec![Founder {
+            founders: vec![StakedValidator {
                 identity: Keypair::new(),
                 vote: Keypair::new(),
                 stake: 1,

@@ -1,10 +1,11 @@
 //! Programs from compiled files.
 
-use super::{address, named};
+use super::named;
 use anyhow::{anyhow, bail};
 use solana_account::Account;
 use solana_address::Address;
 use std::path::Path;
+use sundog_console::address;
 use sundog_runtime::genesis::{check_program, program_accounts};
 use sundog_storage::files::read_bytes;
 

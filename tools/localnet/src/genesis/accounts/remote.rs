@@ -1,7 +1,6 @@
 //! JSON-RPC calls to the cluster that accounts are cloned from, with retries for rate limits and outages.
 
 use super::endpoint::Endpoint;
-use crate::Interrupt;
 use anyhow::{bail, ensure};
 use serde_json::{Value, json};
 use std::{
@@ -9,6 +8,7 @@ use std::{
     io::ErrorKind,
     time::{Duration, Instant, SystemTime},
 };
+use sundog_console::Interrupt;
 use sundog_terminal::tell;
 use ureq::{
     http::StatusCode,

@@ -2,12 +2,15 @@
 
 use super::{Remembered, fork::RememberedFork, unrecorded};
 use crate::{
-    Layout, StartArgs, directory,
-    events::{self, Code, Problem},
+    StartArgs, directory,
     flags::{Flag, line::is_built_in},
     genesis::accounts::ForkArgs,
 };
 use std::path::Path;
+use sundog_console::{
+    Layout,
+    events::{self, Code, Problem},
+};
 use sundog_terminal::invocation::quoted;
 
 /// What a start runs with: its own flags, completed by the remembered ones.

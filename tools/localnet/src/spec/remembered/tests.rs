@@ -1,10 +1,11 @@
 use super::{run_settings::RunSettings, *};
 use crate::{
-    Layout, directory,
+    directory,
     flags::environment::Environment,
     genesis::plan::{Plan, tests::parsed},
 };
 use std::{fs, path::Path};
+use sundog_console::Layout;
 
 /// A localnet's directory with nothing but its plan.
 struct Directory(tempfile::TempDir);

@@ -1,6 +1,6 @@
 //! What a directory shows of its start flags when it has no record of them.
 
-use crate::Layout;
+use sundog_console::Layout;
 
 /// Whether a fork has run in the directory. Its default cache is the only trace of `--fork`.
 pub(crate) fn has_fork_cache(layout: &Layout) -> bool {

@@ -1,11 +1,11 @@
 //! Tells the user which confirmed blocks and transactions a hard fork rolls back.
 
-use crate::Layout;
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     fmt,
     sync::Arc,
 };
+use sundog_console::Layout;
 use sundog_ledger::Ledger;
 use sundog_queries::Numbering;
 use sundog_storage::store::FjallStore;

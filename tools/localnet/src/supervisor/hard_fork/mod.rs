@@ -3,10 +3,10 @@
 mod losses;
 
 use super::{launcher::Boot, ledgers::Ledgers, localnet::Localnet, registry::Registry};
-use crate::console::control::Restart;
 use anyhow::Context as _;
 use losses::Losses;
 use std::{collections::BTreeMap, time::Duration};
+use sundog_console::control::Restart;
 use sundog_faults::hard_fork::{HardFork, start_command};
 use sundog_net::client::Client;
 use sundog_queries::Numbering;

@@ -1,12 +1,6 @@
 //! Checks a build and writes it with a cheatcode, so that every node switches to it in the same block.
 
-use crate::{
-    Layout,
-    genesis::{
-        accounts::program,
-        workspace::{Build, read_json},
-    },
-};
+use crate::genesis::{accounts::program, builds::Build};
 use anyhow::anyhow;
 use serde_json::{Value, json};
 use solana_account::Account;
@@ -17,6 +11,7 @@ use std::{
     sync::mpsc::{RecvTimeoutError, sync_channel},
     time::Duration,
 };
+use sundog_console::{Layout, workspace::read_json};
 use sundog_idl::Idl;
 use sundog_net::client::{Client, RequestError, WithContext};
 use sundog_rpc::{Commitment, error::INVALID_PARAMS};

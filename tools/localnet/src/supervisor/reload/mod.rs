@@ -5,10 +5,7 @@
 mod deploy;
 
 use super::terminal::Terminal;
-use crate::{
-    Cluster, Layout,
-    genesis::workspace::{Build, Builds},
-};
+use crate::genesis::builds::{Build, Builds};
 use deploy::{Deployer, Failure, ResetProbe};
 use solana_address::Address;
 use std::{
@@ -18,6 +15,7 @@ use std::{
     sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel},
     time::Duration,
 };
+use sundog_console::{Layout, cluster::Cluster};
 use sundog_net::client::Client;
 use sundog_types::quote::scrub;
 

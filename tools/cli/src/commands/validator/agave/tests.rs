@@ -12,7 +12,8 @@ use std::{
     time::Duration,
 };
 use sundog_config::Settings;
-use sundog_localnet::genesis::{Founder, GenesisPlan, InflationKind};
+use sundog_console::staking::StakedValidator;
+use sundog_localnet::genesis::{GenesisPlan, InflationKind};
 use sundog_runtime::{Rules, rules::Support};
 use sundog_storage::files;
 use table::{Effect, Values};
@@ -353,7 +354,7 @@ fn a_tower_in_another_directory_is_never_overlooked() {
 #[test]
 fn unsupported_gates_are_dropped_from_a_copy_and_expectations_follow_it() {
     let plan = GenesisPlan {
-        founders: vec![Founder {
+        founders: vec![StakedValidator {
             identity: Keypair::new(),
             vote: Keypair::new(),
             stake: 1,

@@ -4,7 +4,6 @@
 //! belongs to one localnet, and keeps the last line.
 
 use super::SourceFacts;
-use crate::events::{Code, Problem};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
@@ -18,6 +17,7 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, to_hex};
+use sundog_console::events::{Code, Problem};
 use sundog_net::fork::{Fetched, Forked};
 use sundog_rpc::fork::{Scan, Selection};
 use sundog_runtime::genesis::MAX_FIRST_SLOT;

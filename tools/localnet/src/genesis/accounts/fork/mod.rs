@@ -16,12 +16,7 @@ pub(crate) use source::Source;
 pub(crate) use survey::SourceFacts;
 
 use super::remote::{Connection, Progress, is_unreachable};
-use crate::{
-    Layout,
-    console::control,
-    events::{Code, Problem},
-    flags::cluster_url::resolved,
-};
+use crate::flags::cluster_url::resolved;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use cache::Cache;
 use clap::Args;
@@ -31,6 +26,10 @@ use std::{
     net::{Ipv4Addr, TcpListener},
     path::PathBuf,
     time::{Duration, Instant},
+};
+use sundog_console::{
+    Layout, control,
+    events::{Code, Problem},
 };
 use sundog_terminal::invocation::meant;
 

@@ -1,0 +1,53 @@
+//! The dashboard's airdrop button.
+
+use crate::{cluster::Cluster, transfer};
+use anyhow::{Context as _, anyhow, bail, ensure};
+use serde::Deserialize;
+use std::time::Duration;
+use sundog_net::client::Client;
+use sundog_types::Pubkey;
+
+/// How long an airdrop may take to be confirmed. The dashboard waits for 70 seconds.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The command `{"verb": "airdrop", ...}`.
+#[derive(Deserialize)]
+pub(crate) struct Airdrop {
+    address: String,
+    /// As text, because JavaScript rounds large numbers.
+    lamports: String,
+    /// The node to send it through. Default: the first that is running.
+    node: Option<usize>,
+}
+
+impl Airdrop {
+    /// Requests the airdrop as an app would, and waits until it is confirmed.
+    pub(crate) fn run(&self, cluster: &Cluster) -> anyhow::Result<String> {
+        let address: Pubkey = self
+            .address
+            .parse()
+            .map_err(|_| anyhow!("the address must be 32 bytes in base58"))?;
+        let lamports = self.lamports.parse::<u64>().ok().filter(|lamports| *lamports > 0);
+        let lamports = lamports.context("the amount must be a positive whole number of lamports")?;
+        let node = match self.node {
+            Some(number) => cluster
+                .awake(number)
+                .with_context(|| format!("node-{number} is not running"))?,
+            None => cluster.own_awake().next().context("no node is running; restart one")?,
+        };
+        let client = Client::new(&node.rpc).as_app();
+        let signature = transfer::airdrop(cluster, &client, &address, lamports)?;
+
+        let Some(status) = client.confirm(&signature, CONFIRMATION_TIMEOUT)? else {
+            bail!(
+                "{} has not confirmed the airdrop yet, but it may still land: {signature}",
+                node.name
+            );
+        };
+        ensure!(
+            status.err.is_none(),
+            "the airdrop failed; for the reason, open {signature}"
+        );
+        Ok(format!("the airdrop is confirmed: {signature}"))
+    }
+}

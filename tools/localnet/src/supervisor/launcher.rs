@@ -277,7 +277,7 @@ impl Launcher {
                 command.arg(&flag);
             }
         }
-        command.args(setups::flags(setup));
+        command.args(setups::flags(&setup));
 
         let stranded = if matches!(boot, Boot::Rejoin) {
             STILL_STRANDED

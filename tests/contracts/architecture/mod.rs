@@ -67,6 +67,7 @@ fn servers_clients_and_the_tools_that_run_nodes_do_not_reach_the_node() {
         "api/server",
         "tools/terminal",
         "tools/gateway",
+        "tools/console",
         "tools/localnet",
         "tools/runner",
     ] {

@@ -100,21 +100,26 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
         "chain/types chain/runtime validator/faults validator/net validator/storage api/rpc api/client api/server",
     ),
     (
+        "tools/console",
+        Io::Yes,
+        "chain/types validator/faults validator/reports devices api/rpc api/client api/server tools/debug tools/terminal",
+    ),
+    (
         "tools/localnet",
         Io::Yes,
         "chain/ poh validator/faults validator/reports devices api/rpc api/client api/server tools/debug \
-         tools/scenario tools/terminal tools/gateway",
+         tools/scenario tools/terminal tools/console tools/gateway",
     ),
     (
         "tools/runner",
         Io::Yes,
         "chain/types validator/reports validator/net validator/storage api/rpc api/client tools/debug \
-         tools/terminal tools/gateway tools/localnet",
+         tools/terminal tools/console tools/gateway tools/localnet",
     ),
     (
         "tools/bench",
         Io::Yes,
-        "chain/ protocols validator/ api/rpc api/client tools/terminal tools/localnet tools/scenario tools/sim",
+        "chain/ protocols validator/ api/rpc api/client tools/terminal tools/console tools/localnet tools/scenario tools/sim",
     ),
     ("tools/cli", Io::Yes, "chain/ protocols validator/ api/ tools/"),
     // The binary, the test harness and the tests.

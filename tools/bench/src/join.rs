@@ -10,7 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_client::Client;
-use sundog_localnet::{Cluster, OwnLocalnet};
+use sundog_console::cluster::Cluster;
+use sundog_localnet::OwnLocalnet;
 use sundog_os::{
     kernel::process::{self, Signal},
     usage::memory_bytes,

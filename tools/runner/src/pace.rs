@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 use sundog_client::Client;
+use sundog_console::{Interrupt, cluster::Cluster};
 use sundog_gateway::fault::{Fault, Kind};
-use sundog_localnet::{Cluster, Interrupt};
 use sundog_rpc::Commitment;
 use sundog_terminal::tell;
 

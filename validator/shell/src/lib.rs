@@ -14,8 +14,7 @@
 //!
 //! # What this crate does not know
 //! Any protocol's rules. Connections are in [`sundog_net`], the database is in [`sundog_storage`], and responses to
-//! clients are built in [`sundog_backend`] and [`sundog_backend::explorer`]. Settings are in [`sundog_startup::config`], and joining a
-//! cluster is in [`sundog_startup::bootstrap`].
+//! clients are built in [`sundog_backend`]. Settings and joining a cluster are in [`sundog_startup`].
 
 pub mod logging;
 pub mod recording;

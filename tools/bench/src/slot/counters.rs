@@ -7,7 +7,10 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_client::{Client, scrape};
-use sundog_localnet::{Cluster, ClusterNode, Layout};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+};
 use sundog_os::usage;
 use sundog_rpc::Commitment;
 

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_client::{Client, scrape};
-use sundog_localnet::ClusterNode;
+use sundog_console::cluster::ClusterNode;
 use sundog_os::usage::memory_bytes;
 use sundog_types::compact::{CompactCollect, CompactSort};
 

@@ -37,7 +37,11 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_client::Client;
-use sundog_localnet::{Cluster, ClusterNode, Layout, OwnLocalnet};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+};
+use sundog_localnet::OwnLocalnet;
 use sundog_rpc::Commitment;
 use sundog_storage::files;
 use sundog_terminal::{say, say_json};

@@ -6,8 +6,8 @@ use sundog_client::{
     Client,
     scrape::{self, stage_counts},
 };
+use sundog_console::cluster::ClusterNode;
 use sundog_gulfstream::DropReason;
-use sundog_localnet::ClusterNode;
 use sundog_os::usage::{cpu_seconds, memory_bytes};
 use sundog_types::stages::{Counts, Stage, median};
 

@@ -8,9 +8,8 @@ use sundog_client::{
     Client,
     dashboard::{Remote, Source, Stock},
 };
-use sundog_localnet::{
-    Layout, console::control, ports::RPC_PORT, recording::ASK_EVERY, supervisor::interrupt::Interrupt,
-};
+use sundog_console::{Interrupt, Layout, control, recording::ASK_EVERY};
+use sundog_localnet::ports::RPC_PORT;
 use sundog_reports::telemetry::Glance;
 use sundog_rpc::Commitment;
 use sundog_server::dashboard::FOREIGN_HOST;

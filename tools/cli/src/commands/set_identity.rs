@@ -8,9 +8,10 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_client::admin::{AdminClient, Scope, SecretKey, SetIdentity};
-use sundog_localnet::{
-    Cluster, Layout,
-    console::control::{self, Request},
+use sundog_console::{
+    Layout,
+    cluster::Cluster,
+    control::{self, Request},
     events::node_down,
 };
 use sundog_storage::{files, keypair};

@@ -6,7 +6,7 @@ use clap::Args;
 use solana_signer::Signer as _;
 use std::{path::PathBuf, time::Duration};
 use sundog_client::Client;
-use sundog_localnet::staking::Adjustment;
+use sundog_console::staking::Adjustment;
 use sundog_storage::files;
 use sundog_terminal::say;
 use sundog_types::LAMPORTS_PER_SOL;

@@ -4,7 +4,7 @@ use anyhow::{Context as _, anyhow};
 use serde_json::json;
 use solana_rpc_client_types::response::RpcContactInfo;
 use sundog_client::{Client, RequestError, dashboard::Remote};
-use sundog_localnet::nodes::{Nodes, Server, why_silent};
+use sundog_console::nodes::{Nodes, Server, why_silent};
 use sundog_reports::queries::{Silence, Source as _};
 use sundog_rpc::error::METHOD_NOT_FOUND;
 

@@ -1,16 +1,17 @@
 //! Watches a running localnet: says when it is ready, and prints a line per slot.
 
 use super::{clock_wait::ClockWait, lagging, launcher::STILL_STRANDED, terminal::Terminal};
-use crate::{
-    Cluster, ClusterNode, Layout,
-    directory::{
-        gateway,
-        urls::{self, Urls},
-    },
-};
+use crate::directory::gateway;
 use solana_signer::Signer as _;
 use std::time::{Duration, Instant};
 use sundog_client::Client;
+use sundog_console::{
+    Layout,
+    cluster::{
+        Cluster, ClusterNode,
+        urls::{self, Urls},
+    },
+};
 use sundog_rpc::Commitment;
 use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::files;

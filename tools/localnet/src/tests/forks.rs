@@ -4,10 +4,7 @@ use super::{
     cloning::{Response, lookup, provider},
     *,
 };
-use crate::{
-    Layout,
-    genesis::accounts::{Source, SourceFacts},
-};
+use crate::genesis::accounts::{Source, SourceFacts};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use std::{
     cell::RefCell,
@@ -15,6 +12,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 use sundog_client::fork::{Fetched, Lookup, Rule, Upstream as _};
+use sundog_console::Layout;
 use sundog_rpc::fork::{Scan, Selection};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::lock;

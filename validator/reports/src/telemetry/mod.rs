@@ -8,7 +8,8 @@
 //!   a simulated world ---'                      `--> Glance --> the terminal, and the Diagnosis
 //! ```
 //!
-//! What is too much to note, the way of each shred and transaction, is asked for when somebody looks: [`crate::queries::Question`].
+//! The path of each shred and transaction is too much to note, so tools ask for it with a
+//! [`Question`](crate::queries::Question).
 //!
 //! # Invariants
 //! - Notes say what nodes did. No reader works out a rule of the protocol again.

@@ -3,7 +3,7 @@
 use super::output::Output;
 use serde_json::json;
 use sundog_client::{Client, RequestError};
-use sundog_localnet::nodes::Nodes;
+use sundog_console::nodes::Nodes;
 use sundog_reports::queries::Unanswered;
 use sundog_rpc::{
     block_engine::{BundleReport, BundleStatus},

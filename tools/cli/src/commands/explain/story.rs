@@ -4,8 +4,8 @@ use super::{arguments, blame::Blame, output::Output, trace};
 use serde::Serialize;
 use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
+use sundog_console::nodes::Nodes;
 use sundog_debug::report::{Report, Run};
-use sundog_localnet::nodes::Nodes;
 use sundog_reports::queries::{
     Reply, Unanswered, decodable,
     explanation::{Balance, Call, Explanation, InstructionDetails},

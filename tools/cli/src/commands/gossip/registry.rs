@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_client::Client;
-use sundog_localnet::nodes::why_silent;
+use sundog_console::nodes::why_silent;
 use sundog_reports::queries::text::counted;
 use sundog_rpc::rest::PEERS_PATH;
 use sundog_startup::bootstrap::spy::Sighting;

@@ -12,7 +12,10 @@ use std::{
     path::PathBuf,
 };
 use sundog_client::Client;
-use sundog_localnet::{Cluster, ClusterNode, Layout};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+};
 use sundog_rpc::Commitment;
 use sundog_shell::run::written::{Written, WrittenAccount};
 use sundog_terminal::{

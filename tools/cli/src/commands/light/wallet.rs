@@ -11,12 +11,12 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_client::{Client, RequestError, roots::Roots};
+use sundog_console::Layout;
 use sundog_ledger::MemoryStore;
 use sundog_light::{
     AllAccounts, AncestryError, Anchor, Certificate, Checkpoint, Confirmed, Refusal, State, Trust, verify_ancestry,
     wire,
 };
-use sundog_localnet::Layout;
 use sundog_runtime::{
     Bank, RootedAccounts,
     snapshot::read_part,

@@ -3,8 +3,8 @@
 use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
 use sundog_backend::explorer::{Records, mechanisms, numbers};
+use sundog_console::recording::write_replay;
 use sundog_ledger::{Ledger, MemoryStore};
-use sundog_localnet::recording::write_replay;
 use sundog_reports::{
     queries::{Answer, NodeId, Question},
     telemetry::Recording,

@@ -2,7 +2,10 @@
 
 use std::time::{Duration, Instant};
 use sundog_client::{Client, scrape};
-use sundog_localnet::{Cluster, ClusterNode, Layout};
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, ClusterNode},
+};
 use sundog_os::usage::{cpu_seconds, disk_bytes, memory_bytes};
 
 /// A node on another host that takes longer has no figures.

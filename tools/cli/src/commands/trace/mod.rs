@@ -9,7 +9,7 @@ use anyhow::ensure;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 use std::time::{Duration, Instant};
-use sundog_localnet::{Cluster, nodes::Nodes, transfer};
+use sundog_console::{cluster::Cluster, nodes::Nodes, transfer};
 use sundog_reports::{
     queries::{Unanswered, query},
     telemetry::trace::{ForkOutcome, Journey, Mechanism, Status, Step, Tone},

@@ -8,9 +8,9 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_client::admin::{AdminClient, RpcService};
-use sundog_localnet::{
+use sundog_console::{
     Layout,
-    console::control::{self, Request},
+    control::{self, Request},
 };
 use sundog_os::kernel::process::{self, Signal};
 use sundog_terminal::say;

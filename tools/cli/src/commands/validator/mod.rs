@@ -21,7 +21,7 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_client::admin::{AdminClient, RpcService};
-use sundog_localnet::Layout;
+use sundog_console::Layout;
 use sundog_net::sockets::PortTaken;
 use sundog_os::{kernel::process, signals::ReopenSignal};
 use sundog_shell::{

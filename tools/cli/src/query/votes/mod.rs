@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 use sundog_client::{CallError, Client, RequestError};
-use sundog_localnet::Cluster;
+use sundog_console::cluster::Cluster;
 use sundog_terminal::{
     json, say, say_json,
     screen::{Room, Screen},

@@ -3,11 +3,11 @@
 mod losses;
 
 use super::{launcher::Boot, ledgers::Ledgers, localnet::Localnet, registry::Registry};
-use crate::console::control::Restart;
 use anyhow::Context as _;
 use losses::Losses;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_client::Client;
+use sundog_console::control::Restart;
 use sundog_faults::hard_fork::{HardFork, start_command};
 use sundog_reports::queries::Numbering;
 use sundog_rpc::Commitment;

@@ -5,10 +5,7 @@
 mod deploy;
 
 use super::terminal::Terminal;
-use crate::{
-    Cluster, Layout,
-    genesis::workspace::{Build, Builds},
-};
+use crate::genesis::builds::{Build, Builds};
 use deploy::{Deployer, Failure, ResetProbe};
 use solana_address::Address;
 use std::{
@@ -19,6 +16,7 @@ use std::{
     time::Duration,
 };
 use sundog_client::Client;
+use sundog_console::{Layout, cluster::Cluster};
 use sundog_types::quote::scrub;
 
 /// A file is read once it has stayed the same for this long.

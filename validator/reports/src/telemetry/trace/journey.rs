@@ -44,7 +44,8 @@ pub struct Journey {
 }
 
 impl Journey {
-    /// Merges the answers to [`crate::queries::Question::Transaction`]. A member whose answer does not parse is listed as silent.
+    /// Merges the answers to [`crate::queries::Question::Transaction`]. A member whose answer does not parse is
+    /// listed as silent.
     #[must_use]
     pub fn new(answers: &[Answer], members: &[Member]) -> Self {
         let mut replies = Vec::new();

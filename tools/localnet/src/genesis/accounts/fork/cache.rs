@@ -4,7 +4,6 @@
 //! belongs to one localnet, and keeps the last line.
 
 use super::SourceFacts;
-use crate::events::{Code, Problem};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
@@ -19,6 +18,7 @@ use std::{
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, to_hex};
 use sundog_client::fork::{Fetched, Forked};
+use sundog_console::events::{Code, Problem};
 use sundog_rpc::fork::{Scan, Selection};
 use sundog_runtime::genesis::MAX_FIRST_SLOT;
 use sundog_storage::disk;

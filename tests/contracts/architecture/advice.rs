@@ -11,7 +11,8 @@ use sundog_localnet::flags::{Flag, table::Value};
 /// The commands that print the messages of a folder. The first match counts. A file under `tools/cli/src/commands/` also
 /// belongs to the command of its name.
 const PRINTED_BY: &[(&str, &str)] = &[
-    ("tools/localnet/src/console/remote/", "console"),
+    ("tools/console/src/remote/", "console"),
+    ("tools/console/", "localnet"),
     ("tools/localnet/", "localnet"),
     ("tools/runner/src/coverage/", "coverage"),
     ("tools/runner/src/compare/", "compare"),
@@ -21,11 +22,15 @@ const PRINTED_BY: &[(&str, &str)] = &[
     ("tools/bench/", "bench"),
     ("tools/cli/src/query/", "tower"),
     ("tools/cli/src/commands/", ""),
-    ("validator/views/telemetry/", "localnet"),
+    ("validator/reports/src/telemetry/", "localnet"),
     ("validator/faults/", "localnet"),
-    ("validator/views/backend/", "localnet"),
     ("validator/", "validator"),
     ("api/export/", "export"),
+    ("api/client/", "validator"),
+    ("api/server/src/geyser/", "localnet"),
+    ("api/server/", "validator"),
+    ("api/backend/src/explorer/", "validator"),
+    ("api/backend/src/handles/", "validator"),
     ("api/", "localnet"),
 ];
 

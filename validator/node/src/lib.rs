@@ -64,6 +64,7 @@ mod replay;
 mod restart;
 mod roots;
 mod saboteur;
+mod scheduler;
 mod skips;
 mod slot_clock;
 mod storage;

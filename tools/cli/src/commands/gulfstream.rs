@@ -4,8 +4,8 @@ use crate::{printer::print_page, query::nodes::Target};
 use anyhow::Context as _;
 use clap::Args;
 use serde_json::{Value, json};
-use sundog_localnet::nodes::Nodes;
-use sundog_queries::{
+use sundog_console::nodes::Nodes;
+use sundog_reports::queries::{
     Reply,
     gulfstream::{Forwards, GulfStreamReport, Totals, Window},
     query,

@@ -1,8 +1,8 @@
 //! Finds the block that a view is about.
 
 use anyhow::{Context as _, bail};
-use sundog_localnet::nodes::Nodes;
-use sundog_queries::{
+use sundog_console::nodes::Nodes;
+use sundog_reports::queries::{
     Unanswered,
     poh::{self, PohBlock},
     query,

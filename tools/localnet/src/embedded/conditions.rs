@@ -1,11 +1,8 @@
 //! Puts a gateway in front of a running localnet, for `sundog test` and `sundog localnet --conditions`.
 
 use crate::{
-    Cluster, Layout,
-    console::control::{self, Request},
-    directory::gateway::{GatewayInfo, owns_node},
+    directory::gateway::owns_node,
     flags::Flag,
-    genesis::workspace::{self, Fixtures, Workspace},
     spec::RunSpec,
     supervisor::{lagging::LaggingNode, localnet::Localnet, terminal::Terminal},
 };
@@ -14,9 +11,15 @@ use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::{Duration, Instant},
 };
+use sundog_client::Client;
+use sundog_console::{
+    Layout,
+    cluster::{Cluster, gateway::GatewayInfo},
+    control::{self, Request},
+    workspace::{self, Fixtures, Workspace},
+};
 use sundog_faults::Diversion;
 use sundog_gateway::{Control, Listeners, Node, Output, plan::Plan, server::Gateway};
-use sundog_net::client::Client;
 
 /// How long an added node may take to catch up on a busy machine.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(180);

@@ -1,14 +1,12 @@
 //! A localnet, or a console's cluster, as the stage of a scenario. It is used as any program could: by its verbs, its notes and RPC.
 
 use crate::{
-    Cluster, Interrupt, Layout, OwnLocalnet,
-    console::control::{self, Request},
+    OwnLocalnet,
     directory::{
         self,
-        setups::{NodeSetup, Setups, check_is_free},
+        setups::{Setups, check_is_free},
     },
     embedded::{commands::Commands, history::History},
-    recording,
 };
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
@@ -16,16 +14,18 @@ use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use sundog_faults::{FaultCommand, Refusal, notation::listed, refuse};
-use sundog_net::{
-    client::{Client, Preflight, RequestError, SignatureStatus},
-    page::Remote,
-    scrape,
+use sundog_client::{Client, Preflight, RequestError, SignatureStatus, dashboard::Remote, scrape};
+use sundog_console::{
+    Interrupt, Layout,
+    cluster::{Cluster, setup::NodeSetup},
+    control::{self, Request},
+    recording,
 };
+use sundog_faults::{FaultCommand, Refusal, notation::listed, refuse};
+use sundog_reports::telemetry::{Batch, Member, Recording};
 use sundog_rpc::Commitment;
 use sundog_scenario::{Broken, CommandEvent, Level, Life, Scenario, Sending, Stage};
 use sundog_storage::files;
-use sundog_telemetry::{Batch, Member, Recording};
 use sundog_types::{Hash, Pubkey, Signature};
 
 /// The most signatures in a call of `getSignatureStatuses`. Each call is timed on its own.

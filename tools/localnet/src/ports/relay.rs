@@ -3,8 +3,6 @@
 //! Suites end a validator by signaling whoever has a socket on its port. That must not be the runner, so a small process
 //! listens there, and relays each connection to the runner's gateway.
 
-use super::server;
-use crate::events;
 use anyhow::{Context as _, bail};
 use std::{
     io::{self, BufRead as _, BufReader, ErrorKind, Write as _},
@@ -13,6 +11,7 @@ use std::{
     process::{Child, Command, Stdio},
     sync::Mutex,
 };
+use sundog_console::{events, server};
 use sundog_net::sockets::bind_exclusively;
 use sundog_types::lock;
 use tokio::{io::AsyncWriteExt as _, net::TcpStream};
@@ -78,7 +77,7 @@ pub fn serve(routes: &str) -> anyhow::Result<()> {
     let routes: Vec<(SocketAddr, u16)> =
         serde_json::from_str(routes).context("only `sundog test` runs this command")?;
     // The signal that makes nodes reopen their logs may be sent to every `sundog` process.
-    sundog_platform::signals::ReopenSignal::listen()?;
+    sundog_os::signals::ReopenSignal::listen()?;
 
     let bound = routes
         .into_iter()

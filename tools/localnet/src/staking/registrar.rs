@@ -1,12 +1,12 @@
 //! Keeps the added validators on the chain, and tracks their active stake.
 
 use super::{POLL_EVERY, RPC_TIMEOUT, Registration, heaviest};
-use crate::{Cluster, Layout};
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use sundog_net::client::{Client, Preflight};
+use sundog_client::{Client, Preflight};
+use sundog_console::{Layout, cluster::Cluster};
 use sundog_rpc::Commitment;
 use sundog_storage::files;
 use sundog_types::LAMPORTS_PER_SOL;

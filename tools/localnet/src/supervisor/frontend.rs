@@ -2,15 +2,15 @@
 
 use super::{disk_guard, terminal::Terminal};
 use crate::{
-    console::{
-        control::{self, PendingRequest},
-        hub::Hub,
-    },
     directory,
-    ports::reached,
     spec::{Output, RunSpec},
 };
 use std::sync::{Arc, mpsc::Receiver};
+use sundog_console::{
+    control::{self, PendingRequest},
+    hub::Hub,
+    server::reached,
+};
 use sundog_terminal::{say, tell};
 
 pub(crate) struct Frontend {
@@ -42,7 +42,7 @@ impl Frontend {
     pub(crate) fn serve_dashboard(&self, run: &RunSpec) -> anyhow::Result<String> {
         let listener = run.ports.dashboard()?;
         let url = format!("http://{}", reached(listener.local_addr()?));
-        sundog_net::page::serve(listener, Arc::<Hub>::clone(&self.hub))?;
+        sundog_server::dashboard::serve(listener, Arc::<Hub>::clone(&self.hub))?;
         control::record_page(&run.layout, &url)?;
         Ok(url)
     }

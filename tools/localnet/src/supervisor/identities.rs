@@ -6,14 +6,13 @@ use crate::{
         gateway,
         roster::{self, Roster},
     },
-    events::node_down,
-    genesis::outside_stake::has_supermajority,
     staking::Registration,
 };
 use anyhow::ensure;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use sundog_net::admin::{AdminClient, Scope, SecretKey, SetIdentity};
+use sundog_client::admin::{AdminClient, Scope, SecretKey, SetIdentity};
+use sundog_console::{events::node_down, staking::has_supermajority};
 use sundog_storage::files;
 
 /// Undoes unfinished failovers if the localnet could not start without their stake. No node may be running.

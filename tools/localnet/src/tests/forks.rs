@@ -4,17 +4,15 @@ use super::{
     cloning::{Response, lookup, provider},
     *,
 };
-use crate::{
-    Layout,
-    genesis::accounts::{Source, SourceFacts},
-};
+use crate::genesis::accounts::{Source, SourceFacts};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use std::{
     cell::RefCell,
     collections::BTreeMap,
     sync::{Arc, Mutex},
 };
-use sundog_net::fork::{Fetched, Lookup, Rule, Upstream as _};
+use sundog_client::fork::{Fetched, Lookup, Rule, Upstream as _};
+use sundog_console::Layout;
 use sundog_rpc::fork::{Scan, Selection};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::lock;

@@ -34,8 +34,8 @@ use ports::{Input, LeaderStep, Out};
 use report::Report;
 use std::time::Duration;
 use sundog_cheats::Timeline;
+use sundog_reports::telemetry::Cause;
 use sundog_runtime::Bank;
-use sundog_telemetry::Cause;
 use sundog_types::{Now, Slot, StakeThreshold, alpenglow::Footer, compact::CompactSort, health::Leaderless};
 use tower::TowerBft;
 

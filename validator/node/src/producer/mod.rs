@@ -1,5 +1,5 @@
 //! Block production: fills our block from Gulf Stream, records it, and broadcasts it. Consensus says which slot to lead,
-//! and on which parent. [`sundog_scheduler`] decides what goes into each batch.
+//! and on which parent. [`crate::scheduler`] decides what goes into each batch.
 //!
 //! ```text
 //!   Begin -> execute a batch -> record -> commit -> ... -> last tick, or footer -> freeze -> Completed
@@ -31,6 +31,7 @@ use crate::{
         progress::{Contents, Frozen},
         slots::{SLOTS_MAX, Slots},
     },
+    scheduler::SlotPlan,
 };
 use batch::ENTRY_BYTES_MAX;
 use batcher::Batcher;
@@ -42,7 +43,6 @@ use recorder::Recorder;
 use sundog_gulfstream::Gulfstream;
 use sundog_poh::RecorderConfig;
 use sundog_runtime::Bank;
-use sundog_scheduler::SlotPlan;
 use sundog_turbine::{FecSet, Shredder, Turbine};
 use sundog_types::{
     Hash, Now, Slot,

@@ -8,8 +8,8 @@ use std::{
     ops::Range,
     path::{Path, PathBuf},
 };
-use sundog_localnet::Interrupt;
-use sundog_queries::text::counted;
+use sundog_console::Interrupt;
+use sundog_reports::queries::text::counted;
 use sundog_scenario::{Broken, Scenario, shrink};
 use sundog_sim::search::Trial;
 use sundog_storage::files;

@@ -1,10 +1,7 @@
 //! What an upgrade has changed in a cluster: the builds of its nodes, and its feature gates.
 
-use sundog_localnet::{
-    Cluster,
-    directory::{builds::NodeBuild, overview::Overview},
-};
-use sundog_queries::features::FeatureReport;
+use sundog_console::cluster::{Cluster, builds::NodeBuild, overview::Overview};
+use sundog_reports::queries::features::FeatureReport;
 
 /// A gate may have shortened the slots since the genesis.
 pub(super) fn with_slot_time(chain: Overview, features: Option<&FeatureReport>) -> Overview {

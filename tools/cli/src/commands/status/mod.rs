@@ -12,24 +12,29 @@ use clap::Args;
 use serde::Serialize;
 use solana_rpc_client_types::response::RpcContactInfo;
 use std::{collections::BTreeMap, fmt::Display, time::Duration};
-use sundog_faults::{Network, NodeFault};
-use sundog_localnet::{
-    Cluster, Layout,
-    directory::{
+use sundog_client::{Client, catching_up::CatchingUp, scrape};
+use sundog_console::{
+    Layout,
+    cluster::{
+        Cluster,
         builds::NodeBuild,
         gateway::GatewayInfo,
         hosts::Host,
         overview::Overview,
-        roster::Roster,
         urls::{self, Urls},
     },
+};
+use sundog_faults::{Network, NodeFault};
+use sundog_localnet::{
+    directory::roster::Roster,
     staking,
     supervisor::{agave, clock_ahead, disk_guard},
 };
-use sundog_net::{catching_up::CatchingUp, client::Client, scrape};
-use sundog_queries::{Numbering, Silence};
+use sundog_reports::{
+    queries::{Numbering, Silence},
+    telemetry::{Cause, Condition, Diagnosis},
+};
 use sundog_rpc::Commitment;
-use sundog_telemetry::{Cause, Condition, Diagnosis};
 use sundog_terminal::{
     invocation::Invocation,
     progress::Spinner,
@@ -168,7 +173,7 @@ pub(crate) fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> an
     compare(&mut nodes);
 
     let Cluster { gateway, console, .. } = &cluster;
-    let features = sundog_localnet::nodes::features(&cluster);
+    let features = sundog_console::nodes::features(&cluster);
     let chain = Some(changes::with_slot_time(cluster.chain.clone(), features.as_ref()));
     let low_disk_space_mib = disk_guard::low_space_mib(layout).filter(|_| console.is_none());
     let low_disk = low_disk_space_mib
@@ -225,7 +230,7 @@ fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeS
     for (verb, end) in &cluster.timers {
         say(format_args!(
             "`{verb}` ends in {} s",
-            end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
+            end.saturating_sub(sundog_os::clock::unix_ms()).div_ceil(1_000)
         ));
     }
     remarks.notices.iter().for_each(|line| say(called.reworded(line)));

@@ -1,7 +1,6 @@
 //! JSON-RPC calls to the cluster that accounts are cloned from, with retries for rate limits and outages.
 
 use super::endpoint::Endpoint;
-use crate::Interrupt;
 use anyhow::{bail, ensure};
 use serde_json::{Value, json};
 use std::{
@@ -9,6 +8,7 @@ use std::{
     io::ErrorKind,
     time::{Duration, Instant, SystemTime},
 };
+use sundog_console::Interrupt;
 use sundog_terminal::tell;
 use ureq::{
     http::StatusCode,
@@ -184,7 +184,7 @@ impl Connection {
         } else {
             RootCerts::WebPki
         };
-        let config = sundog_net::proxy::agent_config(&endpoint.target())
+        let config = sundog_client::proxy::agent_config(&endpoint.target())
             .timeout_global(Some(timeout))
             .http_status_as_error(false)
             .max_redirects(0)

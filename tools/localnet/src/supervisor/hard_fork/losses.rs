@@ -1,13 +1,13 @@
 //! Tells the user which confirmed blocks and transactions a hard fork rolls back.
 
-use crate::Layout;
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     fmt,
     sync::Arc,
 };
+use sundog_console::Layout;
 use sundog_ledger::Ledger;
-use sundog_queries::Numbering;
+use sundog_reports::queries::Numbering;
 use sundog_storage::store::FjallStore;
 use sundog_types::{Signature, Slot, vote::is_simple_vote};
 

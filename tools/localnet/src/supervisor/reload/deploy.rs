@@ -1,12 +1,6 @@
 //! Checks a build and writes it with a cheatcode, so that every node switches to it in the same block.
 
-use crate::{
-    Layout,
-    genesis::{
-        accounts::program,
-        workspace::{Build, read_json},
-    },
-};
+use crate::genesis::{accounts::program, builds::Build};
 use anyhow::anyhow;
 use serde_json::{Value, json};
 use solana_account::Account;
@@ -17,9 +11,9 @@ use std::{
     sync::mpsc::{RecvTimeoutError, sync_channel},
     time::Duration,
 };
-use sundog_idl::Idl;
-use sundog_net::client::{Client, RequestError, WithContext};
-use sundog_rpc::{Commitment, error::INVALID_PARAMS};
+use sundog_client::{Client, RequestError, WithContext};
+use sundog_console::{Layout, workspace::read_json};
+use sundog_rpc::{Commitment, error::INVALID_PARAMS, idl::Idl};
 use sundog_storage::files;
 
 /// The largest program takes many blocks. A node gives up much sooner if the cluster has halted.

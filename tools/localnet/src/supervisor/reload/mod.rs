@@ -5,10 +5,7 @@
 mod deploy;
 
 use super::terminal::Terminal;
-use crate::{
-    Cluster, Layout,
-    genesis::workspace::{Build, Builds},
-};
+use crate::genesis::builds::{Build, Builds};
 use deploy::{Deployer, Failure, ResetProbe};
 use solana_address::Address;
 use std::{
@@ -18,7 +15,8 @@ use std::{
     sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel},
     time::Duration,
 };
-use sundog_net::client::Client;
+use sundog_client::Client;
+use sundog_console::{Layout, cluster::Cluster};
 use sundog_types::quote::scrub;
 
 /// A file is read once it has stayed the same for this long.

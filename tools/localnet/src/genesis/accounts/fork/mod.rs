@@ -16,12 +16,7 @@ pub(crate) use source::Source;
 pub(crate) use survey::SourceFacts;
 
 use super::remote::{Connection, Progress, is_unreachable};
-use crate::{
-    Layout,
-    console::control,
-    events::{Code, Problem},
-    flags::cluster_url::resolved,
-};
+use crate::flags::cluster_url::resolved;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use cache::Cache;
 use clap::Args;
@@ -31,6 +26,10 @@ use std::{
     net::{Ipv4Addr, TcpListener},
     path::PathBuf,
     time::{Duration, Instant},
+};
+use sundog_console::{
+    Layout, control,
+    events::{Code, Problem},
 };
 use sundog_terminal::invocation::meant;
 
@@ -248,7 +247,7 @@ impl Fork {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for --fork")?;
         let token = control::token();
         let address = format!("http://{}/{token}", listener.local_addr()?);
-        sundog_net::fork::serve_upstream(listener, &token, self.into_source()?)?;
+        sundog_server::fork::serve_upstream(listener, &token, self.into_source()?)?;
         Ok(address)
     }
 }

@@ -105,3 +105,24 @@ pub(super) fn tick_hash(previous: Hash, num_hashes: u64) -> Hash {
     };
     sundog_poh::next_hash(previous, &tick)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_queue_drops_new_ticks() {
+        let mut queue = TickQueue::default();
+        let mut height = TickHeight::default();
+        for _ in 0..=TICKS_MAX {
+            height = height.next();
+            queue.push(Tick {
+                height,
+                num_hashes: 1,
+                hash: Hash::default(),
+            });
+        }
+        assert_eq!(queue.ticks.len(), TICKS_MAX);
+        assert_eq!(queue.ticks.back().map(|tick| tick.height.next()), Some(height));
+    }
+}

@@ -10,6 +10,8 @@ mod overload;
 pub(crate) mod pace;
 mod slow_blocks;
 pub(crate) mod stalls;
+#[cfg(test)]
+mod tests;
 pub(crate) mod view;
 mod waits;
 

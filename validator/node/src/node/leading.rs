@@ -40,6 +40,20 @@ impl Node {
         }
     }
 
+    /// Adds our block to the forks, if it is frozen.
+    pub(super) fn complete_our_block(&mut self) {
+        let Some(slot) = self.producer.freezing().map(|block| block.slot) else {
+            return;
+        };
+        self.produce(Produce::Complete);
+        self.drain();
+
+        // Consensus may choose our block later. The next slot then begins at that moment, as it does on the other nodes.
+        if !self.producer.is_busy() && self.tip() != slot {
+            self.produce(Produce::StopRecorder);
+        }
+    }
+
     /// Runs the slot clock. If it has waited, so does every deadline that is counted in slots.
     pub(super) fn advance_clock(&mut self, passed: Passed) {
         let expected = self.consensus.expected(chain_view!(self));

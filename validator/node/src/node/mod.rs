@@ -348,10 +348,7 @@ impl Node {
         self.drain();
 
         // Our finished block joins the forks first, so that the next one can build on it at once.
-        if self.producer.freezing().is_some() {
-            self.produce(producer::Input::Complete);
-            self.drain();
-        }
+        self.complete_our_block();
         self.lead();
         self.produce(producer::Input::EndEarlyIfDue);
         self.drain();

@@ -200,13 +200,14 @@ impl BlockProducer {
                 last_in_slot,
             } => self.shredded(shredder, sets, last_in_slot, view, out),
             Input::Timeout => {
-                self.follow_timer(view, pool, out);
                 // An auction ends by the clock, so no input announces its bundles.
-                if self
+                let has_bundle = self
                     .block
                     .as_ref()
-                    .is_some_and(|block| pool.bundles.auction.is_ready(block.slot))
-                {
+                    .is_some_and(|block| pool.bundles.auction.is_ready(block.slot));
+                if self.is_paced_by_timer() {
+                    self.follow_timer(view, pool, out);
+                } else if has_bundle {
                     self.fill(view, pool, out);
                 }
                 self.flush(view, out);

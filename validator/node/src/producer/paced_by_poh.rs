@@ -26,11 +26,12 @@ impl BlockProducer {
                 num_hashes,
                 hash,
             } if generation == current => {
-                self.recorder.ticks.push(Tick {
+                let tick = Tick {
                     height,
                     num_hashes,
                     hash,
-                });
+                };
+                self.recorder.ticks.push(tick, view.config.ticks_per_slot);
                 self.recorder.reached(height, out);
                 self.follow_ticks(view, pool, out);
             }

@@ -9,8 +9,9 @@ use std::collections::VecDeque;
 use sundog_poh::Chain;
 use sundog_types::{Hash, TickHeight, entry::Entry, schedule::LEADER_WINDOW_SLOTS};
 
-/// The most ticks that wait for a block: those of the missing slots and of the windows after them.
-const TICKS_MAX: usize = 64 * (MISSING_SLOTS_MAX + 4 * LEADER_WINDOW_SLOTS) as usize;
+/// The most slots whose ticks wait for a block: the missing ones, and the windows after them. One start of the recorder
+/// makes no more, so only a faulty recorder loses ticks.
+const SLOTS_MAX: u64 = MISSING_SLOTS_MAX + 4 * LEADER_WINDOW_SLOTS;
 
 pub(super) struct Tick {
     pub(super) height: TickHeight,
@@ -48,8 +49,8 @@ impl TickQueue {
         self.has_late_batch = false;
     }
 
-    pub(super) fn push(&mut self, tick: Tick) {
-        if self.ticks.len() < TICKS_MAX {
+    pub(super) fn push(&mut self, tick: Tick, ticks_per_slot: u64) {
+        if (self.ticks.len() as u64) < SLOTS_MAX * ticks_per_slot {
             self.ticks.push_back(tick);
         }
     }
@@ -111,18 +112,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_queue_drops_new_ticks() {
+    fn the_queue_holds_the_same_number_of_slots_however_many_ticks_they_have() {
+        let ticks_per_slot = 100;
         let mut queue = TickQueue::default();
         let mut height = TickHeight::default();
-        for _ in 0..=TICKS_MAX {
+        for _ in 0..=SLOTS_MAX * ticks_per_slot {
             height = height.next();
-            queue.push(Tick {
-                height,
-                num_hashes: 1,
-                hash: Hash::default(),
-            });
+            queue.push(
+                Tick {
+                    height,
+                    num_hashes: 1,
+                    hash: Hash::default(),
+                },
+                ticks_per_slot,
+            );
         }
-        assert_eq!(queue.ticks.len(), TICKS_MAX);
+        assert_eq!(queue.ticks.len() as u64, SLOTS_MAX * ticks_per_slot);
         assert_eq!(queue.ticks.back().map(|tick| tick.height.next()), Some(height));
     }
 }

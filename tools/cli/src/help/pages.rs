@@ -55,14 +55,11 @@ pub(crate) const GROUPED: &[(&str, &[Group])] = &[
 
 pub(crate) const SUNDOG: &[Group] = &[
     rows(
-        "Build and test an app",
-        "localnet status airdrop explain test coverage compare anchor",
+        "Start a cluster and watch its mechanisms",
+        "localnet status trace gulfstream poh turbine gossip tower forks monitor",
     ),
     rows("Rehearse failures", "scenario sim"),
-    rows(
-        "Watch the mechanisms",
-        "trace gulfstream poh turbine gossip tower forks monitor",
-    ),
+    rows("Build and test an app", "airdrop explain test coverage compare anchor"),
     lists(
         "More",
         &[

@@ -1,4 +1,5 @@
-// Follows docs/getting-started.md in an empty directory, with the npm package that deploy/release builds.
+// Follows docs/first-app.md, where app developers get started, in an empty directory and with the npm package that
+// deploy/release builds. The suite `tutorials` follows docs/getting-started.md.
 //
 // It departs from the page in three ways. The localnet takes free ports. web3.js comes from the lock file of the web3js
 // suite, not from the registry. The `solana` commands are left out, because no registry has a build of that CLI.
@@ -11,7 +12,7 @@ import { join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 
 const ROOT = resolve(import.meta.dirname, '../../..');
-const PAGE = readFileSync(join(ROOT, 'docs/getting-started.md'), 'utf8');
+const PAGE = readFileSync(join(ROOT, 'docs/first-app.md'), 'utf8');
 const LIBRARIES = join(ROOT, 'tests/clients/web3js/node_modules');
 const USUAL_RPC = 'http://127.0.0.1:8899';
 

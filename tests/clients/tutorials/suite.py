@@ -1,4 +1,4 @@
-"""Follows each page of docs/tutorials in an empty directory, and checks that its commands print what it shows.
+"""Follows docs/getting-started.md and docs/tutorials in empty directories, and checks that commands print what is shown.
 
 - In a `console` block, a line that starts with `$ ` is a command. It must succeed, unless it ends in `# exits with N`.
   Variables and the working directory carry over to the next command.
@@ -215,8 +215,8 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     # That page needs a Kubernetes, so tests/deployments/kubernetes/run follows it.
     local = [page for page in sorted((ROOT / "docs/tutorials").glob("*.md")) if page.name != "kubernetes.md"]
-    pages = [Path(name) for name in sys.argv[1:]] or local
-    assert pages, "docs/tutorials has no pages"
+    assert local, "docs/tutorials has no pages"
+    pages = [Path(name) for name in sys.argv[1:]] or [ROOT / "docs/getting-started.md", *local]
     suite = unittest.defaultTestLoader.loadTestsFromTestCase(Checker)
     suite.addTests(Tutorial(page) for page in pages)
 

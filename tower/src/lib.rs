@@ -26,8 +26,6 @@
 //! assert_eq!(tower.allows(Slot::new(3), is_ancestor), Err(locked_out));
 //! assert_eq!(tower.allows(Slot::new(4), is_ancestor), Ok(()));
 //! ```
-#![doc = ""]
-#![doc = include_str!("../ESSAY.md")]
 
 pub mod commitment;
 pub mod consensus;

@@ -25,8 +25,6 @@
 //! }
 //! assert!(effects.contains(&Effect::Finalized { block, fast: false }));
 //! ```
-#![doc = ""]
-#![doc = include_str!("../ESSAY.md")]
 
 mod certificates;
 mod history;

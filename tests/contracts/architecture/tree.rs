@@ -307,14 +307,7 @@ pub(crate) fn pages() -> Vec<(String, String)> {
             .to_string_lossy()
             .into()
     });
-    let near = [
-        "README.md",
-        "ARCHITECTURE.md",
-        "CONTRIBUTING.md",
-        "SECURITY.md",
-        "tower/ESSAY.md",
-    ]
-    .map(str::to_owned);
+    let near = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md"].map(str::to_owned);
     let readmes = PROTOCOLS
         .into_iter()
         .chain(["validator"])

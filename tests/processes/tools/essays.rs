@@ -32,7 +32,7 @@ fn check_row(protocol: &str, essay: &str, flags: &[&str]) {
     assert_eq!(
         Vec::from_iter(ended.stdout.lines()),
         [*head, *divider, *row],
-        "docs/essays/{protocol}.md is out of date; run its --write command, and check its prose against the new table"
+        "docs/protocol/measurements.md is out of date; run its {protocol} --write command, and check the prose"
     );
 }
 
@@ -40,7 +40,7 @@ fn check_row(protocol: &str, essay: &str, flags: &[&str]) {
 fn a_row_of_the_turbine_essay_matches_its_command() {
     check_row(
         "turbine",
-        include_str!("../../../docs/essays/turbine.md"),
+        include_str!("../../../docs/protocol/measurements.md"),
         &["nodes", "fanout", "loss"],
     );
 }
@@ -49,7 +49,7 @@ fn a_row_of_the_turbine_essay_matches_its_command() {
 fn a_row_of_the_gossip_essay_matches_its_command() {
     check_row(
         "gossip",
-        include_str!("../../../docs/essays/gossip.md"),
+        include_str!("../../../docs/protocol/measurements.md"),
         &["nodes", "loss", "churn"],
     );
 }

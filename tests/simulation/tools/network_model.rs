@@ -173,10 +173,10 @@ fn a_row_of_the_network_essay_matches_its_run() {
         "| `--nodes 50 --block-size 32` | half a round trip | {} |",
         cells.join(" | ")
     );
-    let essay = include_str!("../../../docs/essays/network.md");
+    let essay = include_str!("../../../docs/protocol/measurements.md");
     assert!(
         essay.contains(&row),
-        "rerun the commands in docs/essays/network.md; one row is now\n{row}"
+        "rerun the commands in docs/protocol/measurements.md; one row is now\n{row}"
     );
 }
 

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: see docs/reference/metrics.md.
+# Alert rules for Prometheus: see docs/reference/validator.md#metrics.
 groups:
   - name: sundog
     interval: 10s

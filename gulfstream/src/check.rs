@@ -19,7 +19,7 @@ pub(crate) const INSTRUCTIONS_MAX: usize = 64;
 /// The most accounts that one transaction may lock, with the feature gate `increase_tx_account_lock_limit`.
 pub(crate) const LOCKS_MAX: usize = 128;
 
-/// Maximum numbers of signatures and static keys that fit in a packet (protocol/transactions.md#sanity).
+/// Maximum numbers of signatures and static keys that fit in a packet (protocol/banks.md#sanity).
 const SIGNATURES_MAX: usize = 12;
 const STATIC_KEYS_MAX: usize = 38;
 
@@ -79,7 +79,7 @@ impl VerifiedTransaction {
     }
 
     /// Hash of the signed message, by which a bank recognizes a repeated transaction
-    /// (protocol/transactions.md#identity).
+    /// (protocol/banks.md#signatures).
     #[must_use]
     pub fn message_hash(&self) -> Hash {
         self.message_hash
@@ -114,8 +114,8 @@ impl VerifiedTransaction {
     }
 }
 
-/// Sanitizes each packet, and then verifies its signatures, which cost the most (protocol/transactions.md#sanity,
-/// protocol/transactions.md#signatures).
+/// Sanitizes each packet, and then verifies its signatures, which cost the most (protocol/banks.md#sanity,
+/// protocol/banks.md#signatures).
 ///
 /// The signatures of all packets are verified in one call, but each packet gets its own result. An error names the first
 /// rule that the packet breaks.

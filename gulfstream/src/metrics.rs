@@ -5,15 +5,15 @@ use sundog_types::metrics::Tally;
 sundog_types::reasons! {
     /// Why a transaction was dropped, or not kept. Every reason is a normal outcome and counted.
     pub enum DropReason {
-        /// Larger than one packet can carry (protocol/transactions.md#size).
+        /// Larger than one packet can carry (protocol/banks.md#size).
         TooLarge = "too_large",
         /// The bytes do not decode to a transaction.
         Malformed = "malformed",
-        /// An unknown message version (protocol/transactions.md#versions).
+        /// An unknown message version (protocol/banks.md#layout).
         Version = "version",
         /// The number of signatures is zero, more than twelve, or not what the message requires.
         SignatureCount = "signature_count",
-        /// An index or a count in the message is out of range (protocol/transactions.md#sanity).
+        /// An index or a count in the message is out of range (protocol/banks.md#sanity).
         Unsanitary = "unsanitary",
         /// A legacy message without instructions.
         NoInstructions = "no_instructions",

@@ -3,7 +3,7 @@
 use sundog_types::Pubkey;
 
 /// How many leaders get a transaction: the current one and the next, so that it arrives in time even if the current
-/// window is almost over (protocol/transport.md#leaders-ahead).
+/// window is almost over (protocol/gulfstream.md#leaders-ahead).
 pub(crate) const LEADERS_FANOUT: usize = 2;
 
 /// A validator holds transactions if it leads within this many slots: Agave's `HOLD_TRANSACTIONS_SLOT_OFFSET`.

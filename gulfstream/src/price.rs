@@ -29,7 +29,7 @@ pub struct Price {
 
 impl Price {
     /// The order in which a leader takes transactions, higher first: millionths of a lamport per unit
-    /// (protocol/transport.md#leaders-ahead).
+    /// (protocol/gulfstream.md#leaders-ahead).
     #[must_use]
     pub fn priority(self) -> u64 {
         let scaled = u128::from(self.reward_lamports) * 1_000_000;

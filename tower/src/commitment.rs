@@ -16,13 +16,13 @@ pub(crate) const MAX_VOTES_PER_VOTER: usize = 64;
 /// may be several epochs ahead.
 pub(crate) const MAX_ELECTORATES: usize = 8;
 
-/// Share of stake that shows that a block has spread, exclusive (protocol/votes.md#propagation).
+/// Share of stake that shows that a block has spread, exclusive (protocol/tower.md#propagation).
 const PROPAGATED: f64 = 1.0 / 3.0;
 
-/// Share of stake that makes a block duplicate-confirmed, exclusive (protocol/votes.md#duplicates).
+/// Share of stake that makes a block duplicate-confirmed, exclusive (protocol/tower.md#duplicates).
 pub(crate) const DUPLICATE: f64 = 0.52;
 
-/// Share of stake that confirms a block, exclusive (protocol/votes.md#levels).
+/// Share of stake that confirms a block, exclusive (protocol/tower.md#levels).
 const OPTIMISTIC: f64 = 2.0 / 3.0;
 
 /// How much of the stake voted for a block, in ascending order.

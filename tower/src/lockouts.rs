@@ -2,7 +2,7 @@
 
 use sundog_types::Slot;
 
-/// The most votes on the stack; one more makes the oldest the root (protocol/votes.md#lockouts).
+/// The most votes on the stack; one more makes the oldest the root (protocol/tower.md#lockouts).
 pub(crate) const MAX_LOCKOUTS: usize = 31;
 
 /// A vote and how often it has been confirmed by votes on top of it.

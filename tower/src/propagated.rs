@@ -1,7 +1,7 @@
 //! Whether our blocks have reached the cluster: Agave's `PropagatedStats`.
 //!
 //! A leader whose blocks reach nobody must not go on alone. Until more than a third of the stake has its latest block,
-//! it neither votes for descendants of that block nor begins another window (protocol/votes.md#propagation). A voter
+//! it neither votes for descendants of that block nor begins another window (protocol/tower.md#propagation). A voter
 //! has a block if it voted for it or a descendant, or advertises it in gossip. It then has the block's ancestors too.
 
 use std::{

@@ -1,4 +1,4 @@
-//! Which slots below the root have a block on its fork (protocol/votes.md#below-the-root).
+//! Which slots below the root have a block on its fork (protocol/tower.md#below-the-root).
 //!
 //! The fork tree ends at the root, but a tower that we restore or adopt may hold older votes. A vote on the root's fork
 //! can be dropped. A vote on another fork keeps its lockout until it expires.

@@ -1,7 +1,7 @@
 //! The switch threshold: whether we may vote on a fork that does not contain our last vote.
 //!
 //! Optimistic confirmation takes more than two thirds of the stake. If more than 38% is locked out of our fork, it
-//! cannot be confirmed unless over 4.6% breaks the rules, so leaving it is safe (protocol/votes.md#switching).
+//! cannot be confirmed unless over 4.6% breaks the rules, so leaving it is safe (protocol/tower.md#switching).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;

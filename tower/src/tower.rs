@@ -18,7 +18,7 @@ pub enum Abstain {
     Switch { stake: u64, total: u64 },
     /// The last vote is for an unconfirmed duplicate block or its descendant, and this block is an ancestor of it.
     Rollback { duplicate: Slot },
-    /// Too little stake has our latest block on this fork, in slot `own` (protocol/votes.md#propagation).
+    /// Too little stake has our latest block on this fork, in slot `own` (protocol/tower.md#propagation).
     Propagation { own: Slot, stake: u64, total: u64 },
     /// The operator permits voting although earlier votes were lost, but their shallow lockouts may last through slot
     /// `until`.

@@ -1,4 +1,4 @@
-//! Queues the shreds for one peer while its link is congested (protocol/transport.md#congestion).
+//! Queues the shreds for one peer while its link is congested (protocol/turbine.md#congestion).
 //!
 //! Data shreds go first, because a block is complete without its coding shreds, which are half of the traffic. The
 //! copies for the next leader go last, because the tree brings it the same shreds. A shred that has waited too long is

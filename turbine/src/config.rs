@@ -28,7 +28,7 @@ pub const REPAIR_BUDGET: usize = 64;
 /// The configuration of Turbine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TurbineConfig {
-    /// The shred version, which identifies the chain (protocol/shreds.md#version).
+    /// The shred version, which identifies the chain (protocol/turbine.md#shred-version).
     pub shred_version: u16,
     /// Children of a node in a tree, instead of the protocol's 200. All nodes of a cluster must agree on it.
     pub fanout: Option<usize>,
@@ -38,7 +38,7 @@ pub struct TurbineConfig {
     /// Time between ticks.
     pub tick: Duration,
     pub ticks_per_slot: u64,
-    /// How long after its expected arrival a missing shred is requested (250 ms; protocol/repair.md#when).
+    /// How long after its expected arrival a missing shred is requested (250 ms; protocol/turbine.md#repair-timing).
     pub patience: Duration,
     /// The most repair requests made in 10 ms.
     pub repair_budget: usize,

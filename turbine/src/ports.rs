@@ -279,7 +279,7 @@ pub enum Effect {
         /// How many of them came through repair.
         repaired: u32,
         /// The Merkle root of its last FEC set. `None`: the last 32 data shreds do not share one
-        /// (protocol/shreds.md#last-set).
+        /// (protocol/turbine.md#chaining).
         block_id: Option<Hash>,
     },
     /// A slot cannot become a valid block. No more effects follow for it.

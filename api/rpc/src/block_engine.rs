@@ -1,4 +1,4 @@
-//! What the RPC needs from a node that accepts bundles (protocol/bundles.md).
+//! What the RPC needs from a node that accepts bundles (protocol/gulfstream.md#bundles).
 
 use crate::submission::SubmitRefusal;
 use serde::{Deserialize, Serialize};

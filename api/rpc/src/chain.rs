@@ -35,7 +35,7 @@ pub struct NodeFacts {
     pub feature_set: u32,
     /// The hash of the chain's genesis.
     pub genesis_hash: Hash,
-    /// Peers on another shred version are on another chain (protocol/shreds.md#version).
+    /// Peers on another shred version are on another chain (protocol/turbine.md#shred-version).
     pub shred_version: u16,
 }
 
@@ -230,7 +230,7 @@ pub trait Chain: Send + Sync {
     }
 }
 
-/// A blockhash, and the last block height at which it can be used (protocol/transactions.md#age).
+/// A blockhash, and the last block height at which it can be used (protocol/banks.md#age).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LatestBlockhash {
     pub hash: Hash,

@@ -3,7 +3,7 @@
 use solana_rpc_client_types::config::{CommitmentConfig, CommitmentLevel};
 use solana_transaction_status::TransactionConfirmationStatus;
 
-/// A level of certainty; greater means more certain (protocol/votes.md#levels).
+/// A level of certainty; greater means more certain (protocol/tower.md#levels).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Commitment {
     /// Executed by this node on the fork it builds on.

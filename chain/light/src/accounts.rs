@@ -1,5 +1,5 @@
 //! The two ways to know an account. The lattice hash is a sum, so there is no short proof for one alone
-//! (protocol/proofs.md#write-sets).
+//! (protocol/snapshots.md#write-sets).
 
 use crate::{Confirmed, Refusal};
 use bytes::Bytes;

@@ -1,4 +1,4 @@
-//! Ties a block to the trusted chain (protocol/proofs.md#anchors).
+//! Ties a block to the trusted chain (protocol/snapshots.md#anchors).
 //!
 //! A vote does not name its genesis, so validators that run two chains with the same keys sign valid certificates for
 //! both. Only the chain of bank hashes tells the two apart.

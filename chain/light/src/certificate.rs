@@ -1,4 +1,4 @@
-//! That two thirds of the stake voted for a block, or for one that descends from it (protocol/proofs.md#certificates).
+//! That two thirds of the stake voted for a block, or for one that descends from it (protocol/snapshots.md#certificates).
 
 use crate::{Refusal, Trust, finality::FinalityProof};
 use bytes::Bytes;

@@ -1,4 +1,4 @@
-//! The short value that a user gives a light client to trust (protocol/proofs.md#checkpoints).
+//! The short value that a user gives a light client to trust (protocol/snapshots.md#checkpoints).
 
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};

@@ -1,4 +1,4 @@
-//! Proof of a bank hash under Alpenglow (protocol/proofs.md#alpenglow).
+//! Proof of a bank hash under Alpenglow (protocol/snapshots.md#alpenglow).
 //!
 //! ```text
 //!   checkpoint -> BLS keys -> finalization certificate -> block id -> FEC set -> shred -> the footer's bank hash

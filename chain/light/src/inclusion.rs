@@ -1,4 +1,4 @@
-//! That a transaction is in a block (protocol/proofs.md#inclusion).
+//! That a transaction is in a block (protocol/snapshots.md#inclusion).
 //!
 //! ```text
 //!  message <-- signature --Merkle path--> mixin --Proof of History--> blockhash --header--> bank hash <-- votes

@@ -1,4 +1,4 @@
-//! The trusted stakes by which votes count (protocol/proofs.md#checkpoints).
+//! The trusted stakes by which votes count (protocol/snapshots.md#checkpoints).
 
 use crate::{Checkpoint, Refusal, wire};
 use serde::{Deserialize, Serialize};

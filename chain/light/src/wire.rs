@@ -1,4 +1,4 @@
-//! Proofs as bytes: a byte for the format, then the fields in bincode (protocol/proofs.md#format).
+//! Proofs as bytes: a byte for the format, then the fields in bincode (protocol/snapshots.md#format).
 
 use crate::Refusal;
 use bincode::Options;

@@ -1,5 +1,5 @@
 //! The recent blockhashes of a fork, which decide whether a transaction is recent enough
-//! (protocol/transactions.md#age).
+//! (protocol/banks.md#age).
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

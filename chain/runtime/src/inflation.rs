@@ -1,5 +1,5 @@
 //! How much is minted for an epoch, as Agave computes it: with floating point, in this order of operations
-//! (protocol/epochs.md#inflation).
+//! (protocol/banks.md#inflation).
 
 use crate::genesis::Inflation;
 

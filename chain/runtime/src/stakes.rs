@@ -1,4 +1,4 @@
-//! Who has delegated how much to whom, updated with every account that is written (protocol/epochs.md#stakes,
+//! Who has delegated how much to whom, updated with every account that is written (protocol/banks.md#stakes,
 //! protocol/banks.md#stake-accounts).
 
 use serde::{Deserialize, Serialize};
@@ -212,7 +212,7 @@ impl Stakes {
         self.by_voter = Arc::new(by_voter);
     }
 
-    /// The stakes to use for `epoch` if they are fixed now (protocol/epochs.md#stakes).
+    /// The stakes to use for `epoch` if they are fixed now (protocol/banks.md#stakes).
     pub(crate) fn snapshot(&self, epoch: u64) -> EpochStakes {
         let voter = |(key, state): (&Pubkey, &Arc<VoteStateV4>)| {
             let stake = self.of(key);

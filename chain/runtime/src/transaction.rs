@@ -14,7 +14,7 @@ use sundog_types::{
 /// the work of a block.
 const VERIFIED_TOGETHER: usize = 128;
 
-/// Picks the addresses that a lookup refers to from a lookup table's data (protocol/transactions.md#lookups).
+/// Picks the addresses that a lookup refers to from a lookup table's data (protocol/banks.md#lookups).
 ///
 /// `slot` is the bank's slot. `in_slot_hashes` tells whether SlotHashes contains a slot.
 pub(crate) fn pick(

@@ -1,4 +1,4 @@
-//! The cost model: what a transaction pays, and what it costs of its block (protocol/epochs.md#costs). Banks enforce
+//! The cost model: what a transaction pays, and what it costs of its block (protocol/banks.md#costs). Banks enforce
 //! it, and Gulf Stream orders transactions by it.
 
 use solana_message::compiled_instruction::CompiledInstruction;

@@ -104,7 +104,7 @@ pub struct StatusMeta {
     pub return_data: Option<ReturnData>,
     /// Compute units it used.
     pub compute_units: Option<u64>,
-    /// What it counts towards the block's limits (protocol/banks.md#block-limits).
+    /// What it counts towards the block's limits (protocol/banks.md#costs).
     pub cost_units: Option<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! The slots at which a cluster was restarted by agreement of its operators (protocol/shreds.md#version,
+//! The slots at which a cluster was restarted by agreement of its operators (protocol/turbine.md#shred-version,
 //! protocol/banks.md#bank-hash).
 
 use crate::{Hash, Slot};
@@ -56,7 +56,7 @@ impl HardForks {
         above.map(|(_, count)| *count).reduce(u64::saturating_add)
     }
 
-    /// The number that tells which chain a shred belongs to (protocol/shreds.md#version). Never 0.
+    /// The number that tells which chain a shred belongs to (protocol/turbine.md#shred-version). Never 0.
     #[must_use]
     pub fn shred_version(&self, genesis: &Hash) -> u16 {
         let hash = self.iter().fold(*genesis, |hash, (slot, count)| {

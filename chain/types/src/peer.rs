@@ -59,7 +59,7 @@ pub struct Peer {
     pub stake: u64,
     /// When a message signed by it last arrived.
     pub last_seen: Now,
-    /// Which chain it is on (protocol/shreds.md#version).
+    /// Which chain it is on (protocol/turbine.md#shred-version).
     pub shred_version: u16,
     pub version: Version,
     /// When this instance of the node started, in microseconds since the Unix epoch.

@@ -85,7 +85,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads a compact-u16 (protocol/transactions.md#compact-u16): at most three bytes, one valid encoding for each
+    /// Reads a compact-u16 (protocol/banks.md#compact-u16): at most three bytes, one valid encoding for each
     /// number.
     ///
     /// # Errors

@@ -18,7 +18,7 @@ pub const LEADER_WINDOW_SLOTS: u64 = 4;
 /// epochs, of which late shreds may arrive. When full, the oldest epoch is dropped.
 pub const SCHEDULES_MAX: usize = 10;
 
-/// The leader of each slot of an epoch (protocol/epochs.md#leaders).
+/// The leader of each slot of an epoch (protocol/banks.md#leaders).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderSchedule {
     pub epoch: Epoch,

@@ -15,7 +15,7 @@ pub struct VoteStake {
     pub stake: u64,
 }
 
-/// The stakes that apply in one epoch, fixed a whole epoch ahead (protocol/epochs.md#stakes). Banks are stored with them,
+/// The stakes that apply in one epoch, fixed a whole epoch ahead (protocol/banks.md#stakes). Banks are stored with them,
 /// so the order of all fields is a format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochStakes {

@@ -65,7 +65,7 @@ impl Wire for Vote {
     }
 }
 
-/// Whether the counts and indexes of a transaction are consistent (protocol/transactions.md#sanity). Signatures beyond
+/// Whether the counts and indexes of a transaction are consistent (protocol/banks.md#sanity). Signatures beyond
 /// the required ones do no harm here.
 fn is_well_formed(transaction: &Transaction) -> bool {
     let message = &transaction.message;

@@ -1,4 +1,4 @@
-//! The bundles that wait for our blocks, ranked by tip per compute unit (protocol/bundles.md#auction).
+//! The bundles that wait for our blocks, ranked by tip per compute unit (protocol/gulfstream.md#auction).
 
 use super::wire::{Bid, Body, Bundle, Message, OfferId, Rejection};
 use crate::{DropReason, Effect, VerifiedTransaction, price::compute_budget_of};

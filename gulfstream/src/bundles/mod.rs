@@ -1,4 +1,4 @@
-//! Carries bundles whole from the node that accepted them to a Sundog leader (protocol/bundles.md).
+//! Carries bundles whole from the node that accepted them to a Sundog leader (protocol/gulfstream.md#bundles).
 //!
 //! ```text
 //!  SubmitBundle --> Offers --- offer ---> Auction --> CheckBundle --> 50 ms of bids --> take()

@@ -1,4 +1,4 @@
-//! The bundles from our RPC, until they land or fail (protocol/bundles.md#forwarding).
+//! The bundles from our RPC, until they land or fail (protocol/gulfstream.md#offers).
 //!
 //! A transaction goes to two leaders at once. A bundle goes to one, and is valid only for that leader's window.
 //! Otherwise the second leader could land a bundle that the first has rejected, after its sender was told so.

@@ -1,4 +1,4 @@
-//! The messages that Sundog nodes exchange about bundles, on the TPU port (protocol/bundles.md#messages).
+//! The messages that Sundog nodes exchange about bundles, on the TPU port (protocol/gulfstream.md#bundle-messages).
 
 use crate::DropReason;
 use bytes::{Buf as _, BufMut as _, Bytes, TryGetError};

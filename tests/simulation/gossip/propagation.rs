@@ -1,5 +1,5 @@
 //! A hundred and a thousand gossip machines: values spread fast and in few copies, partitions rejoin, and floods have
-//! no effect. `docs/essays/gossip.md` has the figures of larger runs.
+//! no effect. `docs/protocol/measurements.md` has the figures of larger runs.
 
 use crate::support::gossip::{SECOND, origins};
 use std::collections::BTreeMap;

@@ -118,7 +118,7 @@ fn set_is_standard(block: &Block<'_>, set: &[View<'_>], chained: Hash) {
     }
 }
 
-/// Asserts that a whole block is laid out as protocol/shreds.md#fec-sets says, and returns its numbers of sets and
+/// Asserts that a whole block is laid out as protocol/turbine.md#fec-sets says, and returns its numbers of sets and
 /// transactions.
 fn is_standard(slot: Slot, block: &Block<'_>, first_chained: Hash) -> (usize, usize) {
     let sets = block.sets();

@@ -163,7 +163,7 @@ fn pooling_tower_votes_moves_the_medians_by_less_than_5_percent() {
 }
 
 #[test]
-fn a_row_of_the_network_essay_matches_its_run() {
+fn a_row_of_the_network_table_matches_its_run() {
     let mut plan = Plan::default();
     (plan.protocol, plan.slots, plan.block_shreds) = (Protocol::Alpenglow, 100, 32);
     let outcome = run(&plan, &Cluster::new(mainnet::validators(50), mainnet::geography()));
@@ -173,9 +173,9 @@ fn a_row_of_the_network_essay_matches_its_run() {
         "| `--nodes 50 --block-size 32` | half a round trip | {} |",
         cells.join(" | ")
     );
-    let essay = include_str!("../../../docs/protocol/measurements.md");
+    let page = include_str!("../../../docs/protocol/measurements.md");
     assert!(
-        essay.contains(&row),
+        page.contains(&row),
         "rerun the commands in docs/protocol/measurements.md; one row is now\n{row}"
     );
 }

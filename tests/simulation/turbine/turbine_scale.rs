@@ -1,5 +1,5 @@
 //! Turbine among 20, 200, 2,000 and 10,000 nodes: whatever is lost on the way, every living node has every block in
-//! the end. `docs/essays/turbine.md` has the figures of larger runs.
+//! the end. `docs/protocol/measurements.md` has the figures of larger runs.
 
 use sundog_sim::spread::{Plan, Row, measure};
 

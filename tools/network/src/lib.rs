@@ -11,7 +11,7 @@
 //!
 //! A thousand validators exchange five million packets in a slot, which is too many for the event queue of
 //! `sundog-sim`. Here time advances in whole milliseconds, a packet is a few bytes in that millisecond's bucket, and each
-//! shred's tree is drawn once for all nodes. `docs/essays/network.md` describes the model and how it was checked.
+//! shred's tree is drawn once for all nodes. `docs/protocol/measurements.md` describes the model and how it was checked.
 //!
 //! # Invariants
 //! - The same plan and cluster give the same outcome.

@@ -202,7 +202,7 @@ impl Facts<'_> {
         if counts.is_empty() && asked.iter().any(|node| self.stage.life(*node) == Life::Runs) {
             return Err(Broken::new(
                 rule,
-                "there is no such counter or label here; docs/reference/metrics.md lists them",
+                "there is no such counter or label here; docs/reference/validator.md#metrics lists them",
             ));
         }
         Ok((

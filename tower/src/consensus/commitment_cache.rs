@@ -1,4 +1,4 @@
-//! The highest slot at each commitment level: Agave's `BlockCommitmentCache` (protocol/votes.md#levels).
+//! The highest slot at each commitment level: Agave's `BlockCommitmentCache` (protocol/tower.md#levels).
 //!
 //! Votes arrive out of order, but clients must never see a level move backward. Every slot here only rises.
 

@@ -106,7 +106,7 @@ impl Consensus {
     }
 
     /// Whether later votes must also pass the vote threshold at depth five. A fork that the cluster has not adopted
-    /// then locks us out for at most 32 slots instead of 256 (protocol/epochs.md#the-reserve).
+    /// then locks us out for at most 32 slots instead of 256 (protocol/banks.md#the-reserve).
     pub const fn keep_lockouts_short(&mut self, is_on: bool) {
         self.keeps_lockouts_short = is_on;
     }
@@ -178,7 +178,7 @@ impl Consensus {
         self.progress.check_leader_slot_propagated(slot).is_ok()
     }
 
-    /// Whether we may produce `slot` on `parent` (protocol/votes.md#propagation). Our previous block on that fork must
+    /// Whether we may produce `slot` on `parent` (protocol/tower.md#propagation). Our previous block on that fork must
     /// have propagated, unless it is so recent that it may still be on its way.
     #[must_use]
     pub fn may_build(&self, parent: Slot, slot: Slot) -> bool {
@@ -192,7 +192,7 @@ impl Consensus {
     }
 
     /// Our latest block on the fork that we build on, if it has not propagated and is due for a retransmit
-    /// (protocol/votes.md#propagation). The block then counts as sent.
+    /// (protocol/tower.md#propagation). The block then counts as sent.
     pub fn resend(&mut self, now: Now) -> Option<Slot> {
         self.progress.poll_retransmit(now, self.reset_block().0)
     }
@@ -209,7 +209,7 @@ impl Consensus {
     ///
     /// A leader votes for its own block without an ID, so the other voters may fall short of a third. An honest leader
     /// signs only one block, so a node that is stranded counts that vote for the stored one
-    /// (protocol/votes.md#duplicates).
+    /// (protocol/tower.md#duplicates).
     #[must_use]
     pub fn chosen_version_of_stored(
         &self,

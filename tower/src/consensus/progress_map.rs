@@ -229,7 +229,7 @@ impl ProgressMap {
     }
 
     /// The latest ancestor of `tip` that has more than 52% of the stake on it or its descendants
-    /// (protocol/votes.md#duplicates): Agave's `tower_duplicate_confirmed_forks`.
+    /// (protocol/tower.md#duplicates): Agave's `tower_duplicate_confirmed_forks`.
     ///
     /// Validators that move up a fork one after another may never vote for the same slot. If we only counted votes by
     /// block, a duplicate below all of them would stay out of fork choice forever.

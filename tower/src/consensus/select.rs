@@ -63,7 +63,7 @@ pub(super) fn select_vote_and_reset_forks(view: &View<'_>) -> Selection {
     }
 }
 
-/// Whether we may leave our last vote's fork for the heaviest block (protocol/votes.md#switching).
+/// Whether we may leave our last vote's fork for the heaviest block (protocol/tower.md#switching).
 fn check_switch(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Switch {
     let forks = view.progress.forks();
     if last_vote.block.is_some() && forks.is_on_fork(last_vote.slot, heaviest) {
@@ -193,7 +193,7 @@ fn voted_block(view: &View<'_>, last_vote: LastVote) -> Option<BlockKey> {
 }
 
 /// Whether we are stuck on our fork with a vote that cannot land, even if refreshed. We then vote for the fork's tip
-/// (protocol/votes.md#held-back). See Agave's `last_vote_able_to_land`.
+/// (protocol/tower.md#held-back). See Agave's `last_vote_able_to_land`.
 fn needs_super_refresh(view: &View<'_>, last_vote: LastVote, tip: Slot, reset: Reset) -> bool {
     // The vote has a wrong bank hash. Validators that saw it abstain until we vote again, so no proof would ever come.
     if reset == Reset::OwnFork && last_vote.block.is_none() {
@@ -233,7 +233,7 @@ fn select_vote(view: &View<'_>, candidate: Slot, switch: Switch) -> Verdict {
     }
 }
 
-/// The checks that every vote must pass (protocol/votes.md#casting): Agave's `can_vote_on_candidate_bank`.
+/// The checks that every vote must pass (protocol/tower.md#casting): Agave's `can_vote_on_candidate_bank`.
 fn check_vote(view: &View<'_>, slot: Slot, stats: &ForkStats, switch: Switch) -> Result<(), Abstain> {
     let View {
         progress,

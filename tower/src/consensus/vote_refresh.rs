@@ -1,7 +1,7 @@
 //! When to resend a vote that has not landed: Agave's `maybe_refresh_last_vote` and `LastVoteRefreshTime`.
 //!
 //! Fork choice only counts landed votes, so a dropped vote can stall a partitioned cluster. A refresh sends the same
-//! lockouts with a newer blockhash (protocol/votes.md#casting). Unlike Agave, we also refresh our very first vote.
+//! lockouts with a newer blockhash (protocol/tower.md#casting). Unlike Agave, we also refresh our very first vote.
 
 use super::progress_map::ProgressMap;
 use crate::fork_choice::BlockKey;

@@ -2,8 +2,8 @@
 //!
 //! Each voter's latest vote adds its stake to the voted block and its ancestors. The best tip is found by following the
 //! heaviest child from the root. Blocks are keyed by slot and bank hash, because a Byzantine leader can produce two for
-//! one slot. A duplicate block is not followed until it is duplicate-confirmed (protocol/votes.md#fork-choice,
-//! protocol/votes.md#duplicates).
+//! one slot. A duplicate block is not followed until it is duplicate-confirmed (protocol/tower.md#fork-choice,
+//! protocol/tower.md#duplicates).
 //!
 //! Moving a vote visits only the blocks from its old and its new block to their nearest common ancestor, however large
 //! the tree is. A batch of votes visits each such block once. Finding the best tip visits every block on the way to it.

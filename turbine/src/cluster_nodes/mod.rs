@@ -1,5 +1,5 @@
 //! Knows each epoch's leaders and nodes, and tells the stages where a shred comes from and goes to
-//! (protocol/tree.md#the-tree).
+//! (protocol/turbine.md#the-tree).
 //!
 //! Agave caches an epoch's nodes, with their addresses, for five seconds. We cache them for one second, and look up
 //! addresses on every send, so a peer that moves is found at once.

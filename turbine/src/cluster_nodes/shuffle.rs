@@ -1,4 +1,4 @@
-//! The stake-weighted shuffle that orders the nodes of a shred's tree (protocol/tree.md#shuffle).
+//! The stake-weighted shuffle that orders the nodes of a shred's tree (protocol/turbine.md#shuffle).
 //!
 //! Every validator must get the same order from the same seed, so this consumes random numbers exactly like Agave's
 //! `WeightedShuffle`. A binary tree of partial sums makes each draw logarithmic.

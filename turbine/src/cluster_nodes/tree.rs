@@ -1,4 +1,4 @@
-//! The retransmit tree (protocol/tree.md#the-tree). Agave: `cluster_nodes.rs`.
+//! The retransmit tree (protocol/turbine.md#the-tree). Agave: `cluster_nodes.rs`.
 //!
 //! Each shred seeds a stake-weighted shuffle of the cluster, so all nodes derive the same tree without talking to each
 //! other. A node has an *index* in the list before the shuffle, and a *position* in the tree after it.
@@ -35,7 +35,7 @@ const EXPERIMENT_PERIOD: u64 = 359;
 /// rely on repair.
 pub const MAX_UNSTAKED_NODES: usize = 65_536;
 
-/// How many children each node has in the trees of a slot (protocol/tree.md#fanout).
+/// How many children each node has in the trees of a slot (protocol/turbine.md#fanout).
 #[must_use]
 pub fn fanout(slot: Slot, gates: Gates) -> usize {
     if gates.has(Gate::NoFanoutExperiments) {
@@ -77,7 +77,7 @@ impl TreeRng {
     }
 }
 
-/// The seed of a shred's tree (protocol/tree.md#seed).
+/// The seed of a shred's tree (protocol/turbine.md#shuffle).
 #[must_use]
 pub fn seed(leader: &Pubkey, shred: &ShredId) -> [u8; 32] {
     let mut hasher = Sha256::new();
@@ -119,7 +119,7 @@ impl fmt::Debug for ClusterNodes {
 
 impl ClusterNodes {
     /// Lists every staked node and every one of `contacts`, which are the caller and the gossip peers with its shred
-    /// version and a TVU address (protocol/tree.md#nodes).
+    /// version and a TVU address (protocol/turbine.md#the-tree).
     ///
     /// Public clusters set `one_per_address`, so that only the first node at each IP address is sent shreds.
     #[must_use]

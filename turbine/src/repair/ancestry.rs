@@ -1,5 +1,5 @@
 //! Asks several peers for the bank hashes of a slot and its ancestors, and accepts what a majority reports
-//! (protocol/repair.md#requests). Agave: `AncestorHashesService`.
+//! (protocol/turbine.md#repair). Agave: `AncestorHashesService`.
 //!
 //! ```text
 //!   our dead block --request--> up to 21 peers, sampled by stake

@@ -1,4 +1,4 @@
-//! The peers that have announced a slot as complete. Repair asks them first (protocol/repair.md#when).
+//! The peers that have announced a slot as complete. Repair asks them first (protocol/turbine.md#repair-timing).
 
 use std::collections::BTreeMap;
 use sundog_types::{Pubkey, Slot};

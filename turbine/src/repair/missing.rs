@@ -1,4 +1,4 @@
-//! Decides which shreds to request on each tick (protocol/repair.md#when). Agave: `generate_repairs_for_slot`.
+//! Decides which shreds to request on each tick (protocol/turbine.md#repair-timing). Agave: `generate_repairs_for_slot`.
 //!
 //! Orphans come first, because nothing above them can be replayed. Then come the slots that the node has asked for, and
 //! then all other incomplete slots, from the root upward.

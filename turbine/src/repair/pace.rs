@@ -1,5 +1,5 @@
 //! The timing of repair requests: the first goes out when the reference ticks show that a shred is overdue, and a retry
-//! when the response is overdue (protocol/repair.md#when).
+//! when the response is overdue (protocol/turbine.md#repair-timing).
 
 use crate::config::TurbineConfig;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Repair's wire format (protocol/repair.md#requests): requests, responses, ping and pong.
+//! Repair's wire format (protocol/turbine.md#repair): requests, responses, ping and pong.
 
 use crate::metrics::DropReason;
 use bytes::Bytes;

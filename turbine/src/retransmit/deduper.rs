@@ -1,4 +1,4 @@
-//! Remembers which shreds we have retransmitted, so that none is sent twice (protocol/tree.md#passing-on).
+//! Remembers which shreds we have retransmitted, so that none is sent twice (protocol/turbine.md#retransmission).
 //!
 //! Agave's `ShredDeduper` is a Bloom filter. This one is exact, with one bit for each shred. When it is full, it closes
 //! a slot instead of forgetting it: we retransmit nothing more of that slot, and our children fall back on repair.

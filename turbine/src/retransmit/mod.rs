@@ -1,4 +1,4 @@
-//! Forwards other leaders' shreds to our children in the tree (protocol/tree.md#passing-on).
+//! Forwards other leaders' shreds to our children in the tree (protocol/turbine.md#retransmission).
 //!
 //! This part owns the record of what was sent, so that a replayed shred is never multiplied by the fanout, and our
 //! retransmitter signature. Agave: `retransmit_stage.rs`, with its `ShredDeduper`.

@@ -1,4 +1,4 @@
-//! Serves other nodes' repair requests from our ledger (protocol/repair.md#requests). Agave: `ServeRepair`.
+//! Serves other nodes' repair requests from our ledger (protocol/turbine.md#repair). Agave: `ServeRepair`.
 //!
 //! A request passes four steps, from cheapest to most expensive: its header, its signature, the ping check of its
 //! address, and the ledger read. Signature checks and response bytes are rate limited.

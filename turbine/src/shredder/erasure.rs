@@ -1,4 +1,4 @@
-//! The Reed-Solomon code of 32 data and 32 coding shards (protocol/shreds.md#erasure-code), computed by
+//! The Reed-Solomon code of 32 data and 32 coding shards (protocol/turbine.md#erasure-code), computed by
 //! `reed-solomon-erasure` as in Agave.
 //!
 //! The library's SIMD code uses NEON on ARM64. On x86-64 it is compiled for Haswell and does not check the CPU, so we

@@ -1,4 +1,4 @@
-//! Cuts a leader's entry batches into chained FEC sets (protocol/shreds.md#fec-sets).
+//! Cuts a leader's entry batches into chained FEC sets (protocol/turbine.md#fec-sets).
 //!
 //! ```text
 //!   batch:        | 30,816 bytes | 30,816 bytes | rest, padded with empty shreds |
@@ -83,7 +83,7 @@ impl Shredder {
     }
 
     /// Continues in the middle of a slot, at these indexes. Other nodes accept the coding shreds only if the two are
-    /// equal (protocol/shreds.md#fec-sets).
+    /// equal (protocol/turbine.md#fec-sets).
     #[must_use]
     pub fn continue_at(mut self, data: ShredIndex, code: ShredIndex) -> Self {
         self.next_data = data.get();

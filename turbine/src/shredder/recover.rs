@@ -1,4 +1,4 @@
-//! Recovers the missing shreds of an FEC set from any 32 of its 64 (protocol/shreds.md#erasure-code).
+//! Recovers the missing shreds of an FEC set from any 32 of its 64 (protocol/turbine.md#erasure-code).
 //!
 //! The erasure code covers only one part of a shred, its *shard*. We decode the missing shards, put headers around
 //! them, and check the result against the signed Merkle root. Data shreds are leaves 0 to 31, and coding shreds 32 to

@@ -1,5 +1,5 @@
 //! Verifies the leader's signature on every shred, and our tree parent's on a resigned one
-//! (protocol/shreds.md#retransmitter). Agave: `sigverify_shreds.rs`.
+//! (protocol/turbine.md#retransmitter). Agave: `sigverify_shreds.rs`.
 //!
 //! Both sign a Merkle root, so one check covers a whole FEC set. The first shred of a set starts a check on the
 //! caller's thread pool, the next ones wait with it in a queue, and the rest find the result in a cache. Only valid

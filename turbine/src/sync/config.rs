@@ -16,7 +16,7 @@ pub const FRAME_BYTES_AIM: usize = 4_000_000;
 pub struct SyncConfig {
     /// The genesis hash of the chain. Links to nodes on another chain are refused.
     pub genesis_hash: Hash,
-    /// The shred version, which identifies the chain and its latest restart (protocol/shreds.md#version).
+    /// The shred version, which identifies the chain and its latest restart (protocol/turbine.md#shred-version).
     pub shred_version: u16,
     /// The role that we announce in the handshake.
     pub role: Role,

@@ -45,7 +45,7 @@
 //!   others claim. So an attacker can delay a node but never stop it, as long as it can reach one honest peer.
 //!
 //! **Parents without a known id.** Genesis has no shreds: the first block names 32 zero bytes
-//! (protocol/shreds.md#fec-sets), or whatever its leader likes, so any chained root is accepted there. The same holds
+//! (protocol/turbine.md#fec-sets), or whatever its leader likes, so any chained root is accepted there. The same holds
 //! for the first block after the node's own last one, if the node does not know that block's id.
 //!
 //! **After a crash** the node continues from what it has replayed: nothing is kept except the ledger.

@@ -11,7 +11,7 @@ sundog_types::reasons! {
         OtherProtocol = "other_protocol",
         /// The other side is on a chain with a different genesis.
         OtherGenesis = "other_genesis",
-        /// The other side is on a chain with a different shred version (protocol/shreds.md#version).
+        /// The other side is on a chain with a different shred version (protocol/turbine.md#shred-version).
         OtherShredVersion = "other_shred_version",
         /// A frame, or a response of several frames, is too long.
         FrameTooLarge = "frame_too_large",

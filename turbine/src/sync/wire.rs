@@ -51,7 +51,7 @@ pub struct Held {
 pub struct Hello {
     pub protocol: u16,
     pub genesis_hash: Hash,
-    /// Identifies the latest restart of the chain (protocol/shreds.md#version).
+    /// Identifies the latest restart of the chain (protocol/turbine.md#shred-version).
     pub shred_version: u16,
     pub held: Held,
     pub role: Role,

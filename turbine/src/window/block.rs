@@ -281,7 +281,7 @@ impl Block {
                 });
             }
             if last_in_slot {
-                // Only a block that ends with a full set has an id (protocol/shreds.md#last-set).
+                // Only a block that ends with a full set has an id (protocol/turbine.md#chaining).
                 let block_id = if self.consumed.is_multiple_of(SET_LEN) {
                     Some(merkle_root)
                 } else {

@@ -224,7 +224,7 @@ impl FecSetState {
     }
 }
 
-/// Checks that a shred chains to the previous set, and that the next set chains to it (protocol/shreds.md#merkle-tree).
+/// Checks that a shred chains to the previous set, and that the next set chains to it (protocol/turbine.md#merkle-tree).
 pub(super) fn chain_conflict(sets: &BTreeMap<FecSetIndex, FecSetState>, shred: &Shred<Signed>) -> Option<Conflict> {
     let index = shred.fec_set_index().get();
     let set_at = |index: Option<u32>| sets.get(&FecSetIndex::new(index?));

@@ -2,7 +2,7 @@
 //!
 //! A peer is whoever can sign the TLS handshake with the Ed25519 key in its certificate. Chains and self-signatures are
 //! not checked, because stock Solana clients carry a fixed certificate template whose self-signature is invalid
-//! (protocol/transport.md#identity). Only Ed25519 is offered, so the key that signed the handshake is the one that
+//! (protocol/turbine.md#connections). Only Ed25519 is offered, so the key that signed the handshake is the one that
 //! `peer_identity` reads.
 
 use rustls::{

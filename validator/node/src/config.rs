@@ -16,7 +16,7 @@ pub(crate) struct Config {
     /// `None` if the node follows without voting.
     pub(crate) voter: Option<Voter>,
     pub(crate) ticks_per_slot: u64,
-    /// Identifies the chain (protocol/shreds.md#version).
+    /// Identifies the chain (protocol/turbine.md#shred-version).
     pub(crate) shred_version: u16,
     /// The slot of the genesis block.
     pub(crate) first_slot: Slot,

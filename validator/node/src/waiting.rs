@@ -7,7 +7,7 @@ use sundog_types::{
     peer::Peer,
 };
 
-/// The cluster goes on once this much of the stake is online, in percent (protocol/votes.md#levels): more than the two
+/// The cluster goes on once this much of the stake is online, in percent (protocol/tower.md#levels): more than the two
 /// thirds that it needs, as some of it will not come back at once.
 pub(crate) const SUPERMAJORITY_PERCENT: u128 = sundog_faults::hard_fork::SUPERMAJORITY_PERCENT as u128;
 /// A node that was not heard of for longer than this counts as offline: contact infos are renewed twice in that time.

@@ -18,7 +18,7 @@ pub const BYTES_MAX: u64 = 32 << 20;
 /// A write within one page is not cut short when the process dies.
 const PAGE_BYTES: usize = 4_096;
 
-/// Where a node's tower is kept: `tower-1_9-<identity>.bin` in the ledger directory (protocol/votes.md#casting).
+/// Where a node's tower is kept: `tower-1_9-<identity>.bin` in the ledger directory (protocol/tower.md#casting).
 #[derive(Clone, Debug)]
 pub struct TowerFile {
     path: PathBuf,

@@ -1,4 +1,4 @@
-//! Submits Jito bundles to the node, and reports their progress (protocol/bundles.md).
+//! Submits Jito bundles to the node, and reports their progress (protocol/gulfstream.md#bundles).
 //!
 //! Clients know a bundle by its ID. The node knows it by a *ticket*, a number that is new for each submission.
 

@@ -1,4 +1,4 @@
-//! Remote control: an operator's console sets a node's fault rules over mutual TLS (docs/reference/console.md).
+//! Remote control: an operator's console sets a node's fault rules over mutual TLS (docs/reference/faults.md#the-console).
 //!
 //! ```text
 //!   console --- TLS 1.3, operator key ---> node     one request and one response on each connection, as lines of JSON

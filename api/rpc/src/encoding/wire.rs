@@ -11,7 +11,7 @@ use solana_transaction_status::TransactionBinaryEncoding;
 use sundog_types::transaction::{TRANSACTION_BYTES_MAX, V1_BYTES_MAX, encoded_length};
 use wincode::{SchemaRead, config::DefaultConfig};
 
-/// The longest legacy or version 0 transaction, in bytes (protocol/transactions.md#size).
+/// The longest legacy or version 0 transaction, in bytes (protocol/banks.md#size).
 pub(crate) const PACKET_BYTES_MAX: usize = TRANSACTION_BYTES_MAX;
 /// The longest transaction in base58, in characters. Version 1 gets no more, because decoding takes quadratic time.
 const BASE58_CHARS_MAX: usize = 1_683;

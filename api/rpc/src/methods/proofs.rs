@@ -1,4 +1,4 @@
-//! Methods for light wallets (protocol/proofs.md#requests). A result of `null` means "not yet".
+//! Methods for light wallets (protocol/snapshots.md#requests). A result of `null` means "not yet".
 
 use crate::{
     chain::Chain,

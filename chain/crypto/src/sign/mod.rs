@@ -1,5 +1,4 @@
-//! The one place that signs with the node's keys, after checking the message against its role, and that verifies
-//! signatures.
+//! Signs the protocols' messages with the node's identity, after checking each against its role, and verifies signatures.
 //!
 //! A bug in gossip must not be able to sign a vote: every message is checked against the shape that its role allows
 //! before it is signed.

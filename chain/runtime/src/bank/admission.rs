@@ -1,4 +1,4 @@
-//! Fixes the stakes of an epoch, and admits vote accounts to them (protocol/epochs.md#admission).
+//! Fixes the stakes of an epoch, and admits vote accounts to them (protocol/banks.md#admission).
 
 use super::state::BankState;
 use crate::{
@@ -118,7 +118,7 @@ fn has_admission(state: &BankState) -> bool {
     state.features.has(&gates::validator_admission_ticket::ID)
 }
 
-/// The vote accounts that may have epoch stake and earn rewards (protocol/epochs.md#admission).
+/// The vote accounts that may have epoch stake and earn rewards (protocol/banks.md#admission).
 pub(super) fn admitted(state: &BankState) -> BTreeSet<Pubkey> {
     if !has_admission(state) {
         return state.stakes.votes.keys().copied().collect_set();

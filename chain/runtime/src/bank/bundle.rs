@@ -1,4 +1,4 @@
-//! Judges a batch as a bundle, and measures its tip (protocol/bundles.md#execution).
+//! Judges a batch as a bundle, and measures its tip (protocol/gulfstream.md#execution).
 //!
 //! Executing a batch does not change the bank, so a bundle needs no rollback: the leader commits the batch or drops it.
 

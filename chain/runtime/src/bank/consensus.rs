@@ -44,7 +44,7 @@ impl Consensus {
         }
     }
 
-    /// Rewards the epoch that ended, and fixes the stakes that are due (protocol/epochs.md#the-first-block). `supply`
+    /// Rewards the epoch that ended, and fixes the stakes that are due (protocol/banks.md#the-first-block). `supply`
     /// is the parent's capitalization.
     pub(super) fn enter_epoch(&self, state: &mut BankState, rewards: &mut EpochRewardStatus, ended: u64, supply: u64) {
         match self {

@@ -1,4 +1,4 @@
-//! Tracks what the transactions of a block cost, against its limits (protocol/epochs.md#costs).
+//! Tracks what the transactions of a block cost, against its limits (protocol/banks.md#costs).
 //!
 //! A leader reserves the most that a transaction can cost before it executes it. What counts in the end is what it did
 //! cost, and a block that exceeds a limit then is invalid.

@@ -305,7 +305,7 @@ impl Bank {
     }
 
     /// The nonce account whose stored nonce replaces the blockhash, and its lamports per signature
-    /// (protocol/transactions.md#age). Whether its authority has signed is checked when the transaction is executed:
+    /// (protocol/banks.md#age). Whether its authority has signed is checked when the transaction is executed:
     /// one before it in the same batch may change the authority.
     fn nonce(&self, tx: &TransactionView<'_>) -> Option<(Pubkey, u64)> {
         let address = self.state.features.engine.durable_nonce(tx)?;

@@ -1,4 +1,4 @@
-//! Feature gates that become active later than genesis (protocol/epochs.md#gates).
+//! Feature gates that become active later than genesis (protocol/banks.md#feature-gates).
 
 use super::{parameters::folded, state::BankState, sysvars::Sysvar as _, upgrades};
 use crate::{

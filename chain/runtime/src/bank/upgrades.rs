@@ -1,4 +1,4 @@
-//! Programs that a feature gate replaces by what lies in a buffer account (protocol/epochs.md#gates).
+//! Programs that a feature gate replaces by what lies in a buffer account (protocol/banks.md#feature-gates).
 //!
 //! If anything is not as it should be, the program stays as it is, and the gate is active all the same.
 

@@ -27,7 +27,7 @@ pub const DEFAULT_SLOTS_PER_EPOCH: u64 = 8_192;
 /// Default balance of the faucet: 500,000,000 SOL.
 pub(crate) const DEFAULT_FAUCET_LAMPORTS: u64 = 500_000_000_000_000_000;
 /// The length of a vote account's data as Agave's tools create it, whatever its version
-/// (protocol/votes.md#vote-account).
+/// (protocol/tower.md#instructions).
 const VOTE_ACCOUNT_BYTES: usize = 3_762;
 /// The length of a stake account's data (protocol/banks.md#stake-accounts).
 const STAKE_ACCOUNT_BYTES: usize = 200;

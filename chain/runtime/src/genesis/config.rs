@@ -174,7 +174,7 @@ impl GenesisConfig {
         Hash::new_from_array(hasher.finalize().into())
     }
 
-    /// The shred version of the chain before any hard fork (protocol/shreds.md#version).
+    /// The shred version of the chain before any hard fork (protocol/turbine.md#shred-version).
     #[must_use]
     pub fn shred_version(&self) -> u16 {
         HardForks::default().shred_version(&self.hash())
@@ -224,7 +224,7 @@ impl GenesisConfig {
     }
 
     /// The ticks that make up the block of slot 0: the number of hashes in each, and the hash it ends with. The first
-    /// continues from the genesis hash. Without hashes per tick, they add none (protocol/poh.md#slot-0).
+    /// continues from the genesis hash. Without hashes per tick, they add none (protocol/poh.md#ticks).
     #[must_use]
     pub fn slot_zero_ticks(&self) -> Vec<(u64, Hash)> {
         self.ticks_after(self.hash())

@@ -136,7 +136,7 @@ impl FromStr for Rules {
     }
 }
 
-/// The slot in which a gate was activated, according to its account (protocol/banks.md#gates).
+/// The slot in which a gate was activated, according to its account (protocol/banks.md#feature-gates).
 pub fn activation(account: &impl ReadableAccount) -> Option<u64> {
     if !feature::check_id(account.owner()) {
         return None;

@@ -1,5 +1,5 @@
 //! Slot times, which feature gates can shorten, and the block limits that shrink with them
-//! (protocol/epochs.md#slot-time).
+//! (protocol/banks.md#slot-time).
 
 use super::{Active, gates};
 use solana_epoch_schedule::EpochSchedule;

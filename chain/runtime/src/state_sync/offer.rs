@@ -1,4 +1,4 @@
-//! What a peer says of a root before it sends accounts (protocol/proofs.md#offers).
+//! What a peer says of a root before it sends accounts (protocol/snapshots.md#offers).
 
 use crate::{
     Bank,

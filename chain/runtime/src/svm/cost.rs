@@ -1,4 +1,4 @@
-//! The parts of a transaction's cost that depend on feature gates (protocol/epochs.md#costs).
+//! The parts of a transaction's cost that depend on feature gates (protocol/banks.md#costs).
 
 use super::{Features, TransactionView, fees};
 use crate::rules::gates;

@@ -7,9 +7,9 @@ crate::reasons! {
     pub enum DropReason {
         /// It has fewer bytes than its variant requires.
         TooShort = "too_short",
-        /// The variant byte is none of the four variants in use (protocol/shreds.md#variants).
+        /// The variant byte is none of the four variants in use (protocol/turbine.md#variants).
         BadVariant = "bad_variant",
-        /// It belongs to another chain (protocol/shreds.md#version).
+        /// It belongs to another chain (protocol/turbine.md#shred-version).
         ShredVersion = "shred_version",
         /// Its slot is further ahead than the clock allows.
         SlotTooFar = "slot_too_far",

@@ -1,4 +1,4 @@
-//! Which arriving shreds are dropped before any signature is checked (protocol/shreds.md#filter).
+//! Which arriving shreds are dropped before any signature is checked (protocol/turbine.md#filter).
 
 use super::{
     DropReason, Gate, Gates, Kind, View,

@@ -43,7 +43,7 @@ impl Gates {
     pub const NONE: Self = Self(0);
 
     /// The gates for an epoch, where `activated` returns the epoch in which a gate's account was activated. A gate
-    /// applies from the epoch *after* that one, even if it was active at genesis (protocol/banks.md#gates).
+    /// applies from the epoch *after* that one, even if it was active at genesis (protocol/banks.md#feature-gates).
     #[must_use]
     pub fn at(epoch: Epoch, activated: impl Fn(Gate) -> Option<Epoch>) -> Self {
         let holds = |gate: &Gate| activated(*gate).is_some_and(|since| since < epoch);

@@ -1,4 +1,4 @@
-//! The Merkle tree over the shreds of an FEC set (protocol/shreds.md#merkle-tree).
+//! The Merkle tree over the shreds of an FEC set (protocol/turbine.md#merkle-tree).
 
 use super::{View, variant::PROOF_ENTRY_SIZE};
 use crate::{

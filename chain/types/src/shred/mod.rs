@@ -38,7 +38,7 @@ use std::{
 use variant::DATA_HEADERS;
 use wire::{DATA_COMPLETE, LAST_IN_SLOT};
 
-/// The most code shreds in a set (protocol/shreds.md#limits).
+/// The most code shreds in a set (protocol/turbine.md#fec-sets).
 const MAX_CODE_PER_SET: u16 = 256;
 
 /// A shred: its [fields](Fields), with a type that says what was checked about them.
@@ -171,7 +171,7 @@ impl Shred<Parsed> {
 }
 
 impl Raw {
-    /// Checks everything that can be checked without hashing (protocol/shreds.md#filter). Bytes after the shred are cut
+    /// Checks everything that can be checked without hashing (protocol/turbine.md#filter). Bytes after the shred are cut
     /// off.
     ///
     /// # Errors
@@ -354,7 +354,7 @@ impl Shred<Signed> {
         Ok(self)
     }
 
-    /// Signs it as the retransmitting node (protocol/shreds.md#retransmitter). A variant without that field is returned
+    /// Signs it as the retransmitting node (protocol/turbine.md#retransmitter). A variant without that field is returned
     /// unchanged.
     #[must_use]
     pub fn resign(self, signer: &dyn Sign) -> Self {

@@ -1,11 +1,11 @@
-//! The four shred variants in use, and where their fields are (protocol/shreds.md#sizes).
+//! The four shred variants in use, and where their fields are (protocol/turbine.md#sizes).
 
 use crate::{ShredIndex, Slot};
 use std::{fmt, ops::Range};
 
 /// The number of data shreds in an FEC set, and also of code shreds.
 pub const SHREDS_PER_KIND: usize = 32;
-/// The most shreds of one kind in a slot (protocol/shreds.md#limits).
+/// The most shreds of one kind in a slot (protocol/turbine.md#fec-sets).
 pub const MAX_SHREDS_PER_SLOT: u32 = 32_768;
 /// Bytes of a data shred, without a repair nonce.
 pub const DATA_SHRED_SIZE: usize = 1_203;
@@ -33,7 +33,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The byte that represents it in tree seeds and gossip (protocol/tree.md#seed,
+    /// The byte that represents it in tree seeds and gossip (protocol/turbine.md#shuffle,
     /// protocol/gossip.md#duplicate-proofs).
     #[must_use]
     pub const fn byte(self) -> u8 {
@@ -203,7 +203,7 @@ mod tests {
 
     #[test]
     fn the_layout_of_the_four_standard_variants_is_the_references() {
-        // Kind, resigned: byte, body, root, proof, retransmitter's signature (protocol/shreds.md#sizes).
+        // Kind, resigned: byte, body, root, proof, retransmitter's signature (protocol/turbine.md#sizes).
         let table = [
             (Kind::Data, false, 0x96, 963, 1_051, 1_083, 1_203),
             (Kind::Data, true, 0xb6, 899, 987, 1_019, 1_139),

@@ -177,7 +177,7 @@ impl<B: AsRef<[u8]>> Fields<B> {
         ShredIndex::new(u32::from_le_bytes(self.array(INDEX)))
     }
 
-    /// The chain it belongs to (protocol/shreds.md#version).
+    /// The chain it belongs to (protocol/turbine.md#shred-version).
     #[must_use]
     pub fn version(&self) -> u16 {
         u16::from_le_bytes(self.array(VERSION))
@@ -305,7 +305,7 @@ impl<B: AsRef<[u8]>> Fields<B> {
         self.range(self.variant.leaf_range())
     }
 
-    /// Whether two shreds differ in more than the retransmitter's signature (protocol/shreds.md#retransmitter).
+    /// Whether two shreds differ in more than the retransmitter's signature (protocol/turbine.md#retransmitter).
     #[must_use]
     pub fn differs_from(&self, other: &Self) -> bool {
         self.range(0..self.variant.retransmitter_range().start)

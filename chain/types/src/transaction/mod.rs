@@ -18,7 +18,7 @@ use solana_message::{
 };
 use solana_transaction::versioned::VersionedTransaction;
 
-/// A legacy or version 0 transaction must fit one packet: IPv6 MTU minus headers (protocol/transactions.md#size).
+/// A legacy or version 0 transaction must fit one packet: IPv6 MTU minus headers (protocol/banks.md#size).
 pub const TRANSACTION_BYTES_MAX: usize = 1_232;
 
 /// If this bit of the first message byte is set, the other seven hold a version number.
@@ -27,10 +27,10 @@ const VERSION_BIT: u8 = 0x80;
 /// Why bytes are not a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The bytes end early or late, or a count is not in its shortest form (protocol/transactions.md#compact-u16).
+    /// The bytes end early or late, or a count is not in its shortest form (protocol/banks.md#compact-u16).
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// The version is unknown, or it is version 1 with the signatures first (protocol/transactions.md#versions).
+    /// The version is unknown, or it is version 1 with the signatures first (protocol/banks.md#layout).
     #[error("message version {0} is not accepted here; use a legacy, version 0 or version 1 transaction")]
     Version(u8),
     /// The config mask of a version 1 message has an unknown bit, or only half of the priority fee.
@@ -92,7 +92,7 @@ pub fn first_signature(packet: &[u8]) -> Option<Signature> {
     Reader::new(signatures).signature().ok()
 }
 
-/// Decodes the transaction at the front of `bytes` (protocol/transactions.md#layout). Only its form is checked, not the
+/// Decodes the transaction at the front of `bytes` (protocol/banks.md#layout). Only its form is checked, not the
 /// indexes in it nor its signatures.
 ///
 /// # Errors

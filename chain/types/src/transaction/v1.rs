@@ -1,5 +1,5 @@
 //! Version 1 transactions (SIMD-0385): the message comes first and carries its own limits, and the signatures come last
-//! (protocol/transactions.md#version-1).
+//! (protocol/banks.md#version-1).
 
 use super::DecodeError;
 use crate::cost::{LOADED_BYTES_MAX, UNITS_MAX};

@@ -2,7 +2,7 @@
 //!
 //! A validator votes for a fork with a transaction that has one instruction of the vote program. The current form is
 //! `TowerSync`, which carries the voter's whole tower. Older forms are still read, because old ledgers contain them
-//! (protocol/votes.md#instructions).
+//! (protocol/tower.md#instructions).
 
 mod wire;
 
@@ -33,7 +33,7 @@ pub enum VoteError {
     OutOfRange,
 }
 
-/// The voting instruction of the vote program that carried a vote (protocol/votes.md#instructions).
+/// The voting instruction of the vote program that carried a vote (protocol/tower.md#instructions).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoteKind {
     /// Tags 2 and 6: slots without counts.

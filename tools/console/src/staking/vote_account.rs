@@ -40,7 +40,7 @@ pub fn create(
     };
     let mut instructions = vote::create_account_with_config(payer, &account, &init, lamports, config);
 
-    // Admission takes a BLS key, which the node derives from its authorized voter (protocol/epochs.md#admission).
+    // Admission takes a BLS key, which the node derives from its authorized voter (protocol/banks.md#admission).
     if has_bls_key {
         let bls = solana_bls_signatures::Keypair::derive_from_signer(key, b"alpenglow").expect("a keypair can sign");
         let proof = bls.proof_of_possession(Some(&[b"ALPENGLOW", account.as_ref()].concat()));

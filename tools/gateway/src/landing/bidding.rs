@@ -38,7 +38,7 @@ const BIDDER_LAMPORTS: u64 = 1_000_000_000_000;
 
 /// The compute units that a bid requests: enough for its three compute budget instructions.
 const REQUESTED_UNITS: u32 = 450;
-/// Block costs (protocol/epochs.md#costs).
+/// Block costs (protocol/banks.md#costs).
 const SECP256K1_UNITS: u64 = 6_690;
 const ED25519_UNITS: u64 = 2_400;
 const WRITE_LOCK_UNITS: u64 = 300;

@@ -29,7 +29,7 @@ use sundog_types::{
 const VOTE: Packet = Packet::new(Traffic::Votes, 352);
 /// A vote takes about 460 bytes as a gossip value, and `sundog sim gossip` measures 2.5 copies per node after pruning.
 const GOSSIP_BYTES_PER_VOTE: u64 = 1_150;
-/// A vote goes to the leaders that are this many slots ahead (protocol/votes.md#casting).
+/// A vote goes to the leaders that are this many slots ahead (protocol/tower.md#casting).
 const LEADER_OFFSETS: [u64; 2] = [0, 2];
 
 #[derive(Clone, Copy)]

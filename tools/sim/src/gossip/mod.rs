@@ -11,7 +11,7 @@
 //! which are cheaper. With [`GossipWorldConfig::tracked`] membership is given and the tables hold the values of only a
 //! few nodes, since ten thousand tables of ten thousand nodes do not fit in memory.
 //!
-//! [`measure`] sends votes through a world and makes a row of the table in `docs/essays/gossip.md`.
+//! [`measure`] sends votes through a world and makes a row of the table in `docs/protocol/measurements.md`.
 
 mod config;
 mod host;

@@ -10,7 +10,7 @@
 //!   Store: which shreds, not their bytes: those are shared (shreds.rs)
 //! ```
 //!
-//! [`measure`] sends blocks through a world and makes a row of the table in `docs/essays/turbine.md`.
+//! [`measure`] sends blocks through a world and makes a row of the table in `docs/protocol/measurements.md`.
 //!
 //! # Hostile runs
 //!

@@ -107,7 +107,7 @@ impl Chain {
     }
 
     /// Whether a vote may land in a block built on `parent`, given the voter's on-chain `state`
-    /// (protocol/votes.md#on-chain): it must be newer, be for this fork, and break no lockout that landed before.
+    /// (protocol/tower.md#instructions): it must be newer, be for this fork, and break no lockout that landed before.
     fn lands(&self, cast_vote: &CastVote, parent: BlockId, state: &VoterState) -> bool {
         let vote = &cast_vote.vote;
         let recorded = state.lockouts.last().map(|(slot, _)| *slot);

@@ -21,8 +21,8 @@ pub(crate) enum Closing {
 }
 
 impl Closing {
-    /// The code on the wire, for Turbine (protocol/transport.md#shreds) and for transactions
-    /// (protocol/transport.md#transactions).
+    /// The code on the wire, for Turbine (protocol/turbine.md#transport) and for transactions
+    /// (protocol/gulfstream.md#tpu).
     #[must_use]
     pub(crate) const fn code(self, protocol: Protocol) -> u32 {
         match (protocol, self) {

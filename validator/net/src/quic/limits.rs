@@ -28,7 +28,7 @@ pub struct QuicLimits {
     pub waiting_max: usize,
     /// How long a datagram may wait for a full link.
     pub stale_after: Duration,
-    /// How long a transaction may wait for a stream (protocol/transport.md#transactions).
+    /// How long a transaction may wait for a stream (protocol/gulfstream.md#tpu).
     pub stream_wait: Duration,
     /// The first and the longest delay before a failed peer is dialed again. The delay doubles with every failure.
     pub backoff: (Duration, Duration),
@@ -54,7 +54,7 @@ impl QuicLimits {
     ///   together take 20 MB.
     /// - Rates: an unstaked peer is rarely a parent in a tree. A staked one may lead a slot and send all of it to this
     ///   node, and 20,000 per second carry a block of 4,000 data shreds, or 4 MB, in 400 ms. 163,840 per second carry the
-    ///   largest possible block: 32,768 data shreds (protocol/shreds.md#limits) and as many coding shreds.
+    ///   largest possible block: 32,768 data shreds (protocol/turbine.md#fec-sets) and as many coding shreds.
     pub const DEFAULT: Self = Self {
         connections_max: 2_048,
         unstaked_connections_max: 1_536,

@@ -48,9 +48,9 @@ pub use port::Port;
 
 use crate::tls::TlsError;
 
-/// The ALPN of shred datagrams (protocol/transport.md#shreds).
+/// The ALPN of shred datagrams (protocol/turbine.md#transport).
 pub(crate) const ALPN_TURBINE: &[u8] = b"solana-turbine";
-/// The ALPN of transaction streams (protocol/transport.md#transactions).
+/// The ALPN of transaction streams (protocol/gulfstream.md#tpu).
 pub(crate) const ALPN_TPU: &[u8] = b"solana-tpu";
 /// The ALPN of Alpenglow's transport.
 pub(crate) const ALPN_VOTES: &[u8] = b"alpenglow-v1";

@@ -1,4 +1,4 @@
-//! Receives transactions, one on each unidirectional stream (protocol/transport.md#transactions).
+//! Receives transactions, one on each unidirectional stream (protocol/gulfstream.md#tpu).
 //!
 //! Messages about bundles arrive on the same streams. They are told apart here by their prefix, and reach the node as
 //! inputs of their own.

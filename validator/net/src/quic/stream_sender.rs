@@ -1,4 +1,4 @@
-//! Sends transactions, one on each unidirectional stream (protocol/transport.md#transactions).
+//! Sends transactions, one on each unidirectional stream (protocol/gulfstream.md#tpu).
 
 use super::Port;
 use crate::traffic::{Traffic, TrafficKind, Unsent};

@@ -5,7 +5,7 @@ use crate::{faults::QuicSocket, tls::Credentials};
 use quinn::{ClientConfig, Endpoint, IdleTimeout, ServerConfig, TransportConfig, VarInt};
 use std::{sync::Arc, time::Duration};
 
-/// How long a peer may take to answer our handshake (protocol/transport.md#transactions).
+/// How long a peer may take to answer our handshake (protocol/gulfstream.md#tpu).
 pub(super) const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a peer may take to finish its handshake. It counts as connected on its side before that, so giving up early
 /// would lose what it sends. Across the world, resending its last packet twice takes three seconds.
@@ -20,7 +20,7 @@ const REORDERED_PACKETS_MAX: u32 = 8_192;
 const DATAGRAM_LOSS_RTTS: f32 = 2.0;
 
 /// The UDP payload of Turbine's packets. A 1,228-byte shred fits into one datagram from the first packet on. Path MTU
-/// discovery is off, because its black-hole detection could shrink the size (protocol/transport.md#datagrams).
+/// discovery is off, because its black-hole detection could shrink the size (protocol/turbine.md#datagrams).
 const TURBINE_PACKET_BYTES: u16 = 1_280;
 /// The UDP payload for transactions and votes, which have no other transport. It is QUIC's minimum, so VPNs carry it.
 const PACKET_BYTES: u16 = 1_200;
@@ -36,11 +36,11 @@ const DATAGRAM_IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often an idle connection sends a keep-alive, which also reveals a peer's restart.
 const DATAGRAM_KEEP_ALIVE: Duration = Duration::from_secs(1);
 
-/// The largest transaction (protocol/transactions.md#size).
+/// The largest transaction (protocol/banks.md#size).
 pub(super) const TRANSACTION_BYTES_MAX: usize = sundog_types::transaction::V1_BYTES_MAX;
-/// The most open streams on an incoming connection from a nearby peer (protocol/transport.md#transactions).
+/// The most open streams on an incoming connection from a nearby peer (protocol/gulfstream.md#tpu).
 pub(super) const STREAMS_MAX: u32 = 128;
-/// How long a TPU client may be silent (protocol/transport.md#transactions).
+/// How long a TPU client may be silent (protocol/gulfstream.md#tpu).
 const TPU_SERVER_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// A node that forwards transactions must notice soon that a leader is gone.
 const TPU_CLIENT_IDLE_TIMEOUT: Duration = Duration::from_secs(6);

@@ -1,4 +1,4 @@
-//! The live facts about each peer, and the limit on connected peers (protocol/transport.md#peer-limit).
+//! The live facts about each peer, and the limit on connected peers (protocol/turbine.md#peer-limit).
 //!
 //! ```text
 //!  gossip's peers, votes --> +--------------+ --> list: REST, `sundog gossip`

@@ -26,7 +26,7 @@ use bytes::Bytes;
 use std::net::SocketAddr;
 use sundog_types::{Now, peer::Socket};
 
-/// The largest datagram of the protocol (protocol/transactions.md#size). A repair response, which is a shred and a nonce,
+/// The largest datagram of the protocol (protocol/banks.md#size). A repair response, which is a shred and a nonce,
 /// has exactly this size.
 const DATAGRAM_BYTES_MAX: usize = 1_232;
 

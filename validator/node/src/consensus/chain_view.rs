@@ -13,7 +13,7 @@ use sundog_runtime::Bank;
 use sundog_turbine::Turbine;
 use sundog_types::{Hash, Now, Slot, alpenglow::BlockRef, schedule::Leaders};
 
-/// The last slots of the leader schedule, which leaders use sparingly (protocol/epochs.md#the-reserve). They outlast the
+/// The last slots of the leader schedule, which leaders use sparingly (protocol/banks.md#the-reserve). They outlast the
 /// 256 slots of lockout that a validator can gather on a minority fork. With short epochs, they are the whole schedule.
 const RESERVE_SLOTS: u64 = 384;
 /// A longer schedule is of no use this far beyond the root, because nodes stop leading at their limit of unrooted blocks.

@@ -25,20 +25,20 @@ use sundog_types::{
     vote::is_simple_vote,
 };
 
-/// How long an entry with users' transactions waits for more of its batch (protocol/shreds.md#fec-sets).
+/// How long an entry with users' transactions waits for more of its batch (protocol/turbine.md#fec-sets).
 const COALESCE: Duration = Duration::from_millis(50);
-/// Entry bytes that fill an FEC set (protocol/shreds.md#fec-sets).
+/// Entry bytes that fill an FEC set (protocol/turbine.md#fec-sets).
 const SET_BYTES: usize = 30_816;
-/// The most bytes in a batch, unless it is a single entry that is longer (protocol/shreds.md#fec-sets).
+/// The most bytes in a batch, unless it is a single entry that is longer (protocol/turbine.md#fec-sets).
 const BATCH_BYTES_MAX: usize = 2 * SET_BYTES;
 /// A batch is closed once its last set needs no more padding than this, which costs less than waiting
-/// (protocol/shreds.md#fec-sets).
+/// (protocol/turbine.md#fec-sets).
 const PADDING_BYTES_MAX: usize = SET_BYTES / 20;
 /// Bytes of the count that a batch begins with.
 const COUNT_BYTES: usize = 8;
 /// Bytes of a tick.
 const TICK_BYTES: usize = 48;
-/// The most FEC sets in a slot: its data shreds have 32,768 indexes (protocol/shreds.md#limits).
+/// The most FEC sets in a slot: its data shreds have 32,768 indexes (protocol/turbine.md#fec-sets).
 const SLOT_SETS_MAX: usize = MAX_SHREDS_PER_SLOT as usize / SHREDS_PER_KIND;
 /// Sets that [`Broadcast::has_room`] reserves because they may be only partly filled: the open batch's and the next
 /// entry's, each closed by time; one before an entry that does not fit; and the slot's last, split in two.
@@ -146,7 +146,7 @@ impl Broadcast {
     }
 
     /// Ends a block that gets no more entries: an empty batch closes its slot, so that nobody waits for more of it
-    /// (protocol/shreds.md#fec-sets). A block that has no closed batch yet sends no shreds at all.
+    /// (protocol/turbine.md#fec-sets). A block that has no closed batch yet sends no shreds at all.
     pub(super) fn interrupt(&mut self, ticks_per_slot: u64) {
         let Some(open) = self.open.take() else { return };
         if open.earlier_sets == 0 {

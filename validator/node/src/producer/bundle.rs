@@ -1,4 +1,4 @@
-//! Decides whether an executed bundle goes into our block (protocol/bundles.md#execution).
+//! Decides whether an executed bundle goes into our block (protocol/gulfstream.md#execution).
 //!
 //! A bundle is a batch of its own, and so becomes one entry. The recorder takes or refuses an entry whole, which keeps a
 //! bundle atomic at the end of a slot under either consensus protocol.

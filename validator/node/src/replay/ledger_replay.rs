@@ -2,7 +2,7 @@
 //!
 //! The tower must know all of them before it decides anything. One of them is the block of the last vote: without it, a
 //! block on a fork that the tower is locked out of could pass for one that it may switch to
-//! (protocol/votes.md#switching). They also hold the earlier run's votes that landed. If those are newer than the tower
+//! (protocol/tower.md#switching). They also hold the earlier run's votes that landed. If those are newer than the tower
 //! file, the file is stale, and none of them may be cast a second time.
 
 use super::slots::Slots;

@@ -257,13 +257,13 @@ impl Replayer {
         };
         let Frozen { bank, block_id, .. } = &block.frozen;
 
-        // A parent that came without shreds has no id, and passes, as in Agave (protocol/shreds.md#chaining).
+        // A parent that came without shreds has no id, and passes, as in Agave (protocol/turbine.md#chaining).
         let chains_to_parent = match (self.forks.block_id(bank.parent_slot()), view.turbine.parent_id(slot)) {
             (Some(parent_id), Some(chained_id)) => parent_id == chained_id,
             _ => true,
         };
         if block_id.is_none() {
-            // The last 32 data shreds must be one set (protocol/shreds.md#last-set).
+            // The last 32 data shreds must be one set (protocol/turbine.md#chaining).
             self.mark_dead(slot, "the last FEC set is incomplete".to_owned(), view, out);
         } else if !chains_to_parent && bank.validates_chained_block_id() {
             self.mark_dead(slot, "it does not chain to its parent's block id".to_owned(), view, out);

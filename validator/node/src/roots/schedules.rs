@@ -11,7 +11,7 @@ use sundog_types::{
 };
 
 /// How many slots ahead Gulf Stream knows the leaders: it holds transactions for 20
-/// (protocol/transport.md#leaders-ahead).
+/// (protocol/gulfstream.md#leaders-ahead).
 const UPCOMING_SLOTS: u64 = 32;
 
 pub(crate) struct Schedules {

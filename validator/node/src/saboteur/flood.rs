@@ -32,7 +32,7 @@ const RESERVE_LAMPORTS: u64 = 100_000_000_000;
 const TRANSFER_COMPUTE_UNITS: u32 = 10_000;
 /// The CRDS index of forged votes, away from the node's real ones.
 const VOTE_INDEX: u8 = 31;
-/// The offset of the third byte of a shred's slot (protocol/shreds.md#headers).
+/// The offset of the third byte of a shred's slot (protocol/turbine.md#headers).
 const SLOT_BYTE: usize = 67;
 
 #[derive(Default)]

@@ -12,7 +12,7 @@ pub(crate) const ROTATION_SLOTS: u64 = 32;
 /// The most skipped slots that a block covers: their ticks are entries of the block (48 bytes each, 64 a slot),
 /// and must leave space for a full block's transactions among the slot's 32,768 data shreds.
 pub(crate) const MISSING_SLOTS_MAX: u64 = 3_072;
-// A block names its parent by a distance of 16 bits (protocol/shreds.md#headers).
+// A block names its parent by a distance of 16 bits (protocol/turbine.md#headers).
 const _: () = assert!(MISSING_SLOTS_MAX < 65_535);
 
 /// A slot, and when it begins. Slot `N` begins `N - slot` slot times later.

@@ -1,8 +1,8 @@
 //! How long a node on its own host waits for a leader's window (protocol/poh.md#separate-hosts).
 //!
 //! Every leader gets the same extra time, whatever it sends. That time is set by the lateness that over a third of the
-//! stake has shown, so a smaller group cannot raise it. Silence is not lateness: slots keep their length while stake is
-//! offline or cut off.
+//! stake has shown, so a smaller group cannot raise it. Silence is not lateness, so stake that stays offline or cut off
+//! does not raise it either.
 
 use std::{cmp::Reverse, time::Duration};
 use sundog_types::{

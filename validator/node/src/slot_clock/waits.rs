@@ -13,7 +13,7 @@ const WINDOW_SECONDS: u64 = 10;
 pub(super) enum Reason {
     /// The node's process did not run.
     Stall,
-    /// The leader schedule is nearly used up, and too little stake has the last blocks (protocol/epochs.md#the-reserve).
+    /// The leader schedule is nearly used up, and too little stake has the last blocks (protocol/banks.md#the-reserve).
     Reserve,
     /// Our slot is due, but the PoH recorder has not made the ticks before it (protocol/poh.md#slow-hashing).
     Hashing,

@@ -133,7 +133,7 @@ impl Storage {
     }
 
     /// Makes the blocks durable, then the votes for them. If a power cut took the block of the last vote from the
-    /// ledger, the tower might leave its fork without a switch proof (protocol/votes.md#switching).
+    /// ledger, the tower might leave its fork without a switch proof (protocol/tower.md#switching).
     pub(crate) fn save_votes(&mut self, out: &mut Effects<Effect>) {
         let Some((votes, bytes)) = self.unsaved_votes.take() else {
             return;

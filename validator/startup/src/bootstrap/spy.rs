@@ -32,7 +32,7 @@ use sundog_types::{
     sign::{Identity, Sign as _},
 };
 
-/// The largest datagram of the protocol (protocol/transactions.md#size). Buffers have one byte more, so that oversized
+/// The largest datagram of the protocol (protocol/banks.md#size). Buffers have one byte more, so that oversized
 /// ones are noticed.
 const DATAGRAM_BYTES_MAX: usize = 1_232;
 /// A node that is silent for longer than this is dropped from the list.

@@ -1,4 +1,4 @@
-//! A root that a node serves in parts: a directory among its snapshots (protocol/proofs.md#offers).
+//! A root that a node serves in parts: a directory among its snapshots (protocol/snapshots.md#offers).
 
 use crate::files::{self, FileError};
 use std::{

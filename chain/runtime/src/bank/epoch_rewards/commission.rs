@@ -1,5 +1,5 @@
 //! Validators' commission on inflation rewards: its rate, who collects it, and its payment
-//! (protocol/epochs.md#commission).
+//! (protocol/banks.md#commission).
 
 use super::payment::{Due, pay};
 use crate::{

@@ -1,4 +1,4 @@
-//! Pays the rewards of an epoch (protocol/epochs.md#rewards).
+//! Pays the rewards of an epoch (protocol/banks.md#rewards).
 //!
 //! The first block of an epoch computes the rewards of the one that ended, and pays the vote accounts. The blocks after
 //! it pay the stake accounts, one partition each. Until all are paid, the stake program refuses changes.

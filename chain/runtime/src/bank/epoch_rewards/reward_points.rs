@@ -1,5 +1,5 @@
 //! Calculates the inflation rewards of an epoch from the points that each delegation has earned
-//! (protocol/epochs.md#rewards).
+//! (protocol/banks.md#rewards).
 
 use super::{
     commission::{Commissions, commission_bps, commission_collector},

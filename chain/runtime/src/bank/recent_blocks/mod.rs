@@ -1,4 +1,4 @@
-//! Decides whether a transaction is recent enough, and whether it has landed already (protocol/transactions.md#age).
+//! Decides whether a transaction is recent enough, and whether it has landed already (protocol/banks.md#age).
 //!
 //! The blockhash queue and the status cache have one owner, because a fork may accept a blockhash only while it
 //! remembers every transaction that used it. Agave reads both in `runtime/src/bank/check_transactions.rs`.

@@ -1,4 +1,4 @@
-//! The account file in parts, each with the lattice hash of its range of addresses (protocol/proofs.md#offers).
+//! The account file in parts, each with the lattice hash of its range of addresses (protocol/snapshots.md#offers).
 
 use super::{AccountsPart, SnapshotError, account_file};
 use crate::{bank::Bank, lattice::Paged};

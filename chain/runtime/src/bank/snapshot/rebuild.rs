@@ -1,5 +1,5 @@
 //! Makes a bank from its accounts and its header. Its other fields come from the genesis and the sysvars, so that no
-//! peer has to be believed (protocol/proofs.md#the-bank).
+//! peer has to be believed (protocol/snapshots.md#the-bank).
 
 use super::{SnapshotError, import::blocks, read_part};
 use crate::{

@@ -17,7 +17,7 @@ const CALM_MAX: usize = 1_000;
 #[command(after_help = "\
 Examples:
   sundog sim gossip --nodes 100 --loss 0,30 --churn 20
-  sundog sim gossip --nodes 20,100 --loss 0,30 --write docs/essays/gossip.md
+  sundog sim gossip --nodes 20,100 --loss 0,30 --write docs/protocol/measurements.md
   sundog sim gossip  (100 to 10,000 nodes: over an hour and 10 GB)")]
 pub(crate) struct GossipArgs {
     /// Number of nodes; each value adds a row. Up to 1,000 nodes store every node's values; larger clusters store the

@@ -15,7 +15,7 @@ const RUNS_MAX: usize = 4;
 #[command(after_help = "\
 Examples:
   sundog sim turbine --nodes 20,200 --fanout 2 --loss 15
-  sundog sim turbine --nodes 20,200 --loss 0,15 --write docs/essays/turbine.md")]
+  sundog sim turbine --nodes 20,200 --loss 0,15 --write docs/protocol/measurements.md")]
 pub(crate) struct TurbineArgs {
     /// Number of nodes; each value adds a row.
     #[arg(long, alias = "validators", value_delimiter = ',', default_values_t = [20, 200, 2_000, 10_000], value_parser = clap::value_parser!(u16).range(2..=50_000))]

@@ -1,4 +1,4 @@
-//! Address lookup tables from another chain (protocol/transactions.md#lookups).
+//! Address lookup tables from another chain (protocol/banks.md#lookups).
 
 use solana_account::Account;
 use solana_address::Address;

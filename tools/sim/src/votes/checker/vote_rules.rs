@@ -1,4 +1,4 @@
-//! The rules for a vote (protocol/votes.md#lockouts, protocol/votes.md#casting), implemented independently.
+//! The rules for a vote (protocol/tower.md#lockouts, protocol/tower.md#casting), implemented independently.
 
 use super::{
     Checker, SentVote, Violation, Votes,

@@ -95,7 +95,7 @@ pub(super) fn disputed_block(hosts: &[Host], slot: Slot) -> Option<BlockKey> {
 /// Whether a vote was on the fork of an invalid block that this host produced and has since marked dead.
 ///
 /// That happens after a crash, when the leader replays its block like any other node. It then has nothing left of the
-/// fork, and Agave lets it switch on any evidence (protocol/votes.md#switching).
+/// fork, and Agave lets it switch on any evidence (protocol/tower.md#switching).
 fn is_on_own_dead_fork(checker: &Checker, host: &Host, vote: Option<BlockId>) -> bool {
     let is_own_dead = |slot: Slot| host.byzantine_slots().contains(&slot) && host.observed.dead.contains_key(&slot);
     vote.is_some_and(|block| {

@@ -1,4 +1,4 @@
-//! Congestion control that tells a full link from a lossy one (protocol/transport.md#congestion).
+//! Congestion control that tells a full link from a lossy one (protocol/turbine.md#congestion).
 //!
 //! quinn's controllers start slowly and shrink their window at every lost packet. Turbine sends in bursts and expects
 //! loss, so both habits delay blocks. This window starts fully open, and shrinks only if packets queue up in the

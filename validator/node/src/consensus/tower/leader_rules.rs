@@ -8,7 +8,7 @@ use sundog_types::{
 };
 
 /// A block farther than this from the root holds only votes. That lets others catch up cheaply, and leaves room for the
-/// votes that will move the root (protocol/votes.md#levels).
+/// votes that will move the root (protocol/tower.md#levels).
 const VOTE_ONLY_BEYOND: u64 = 400;
 /// If the other validators' votes have not advanced for this many slots, the cluster is stalled without this node.
 const STALLED_SLOTS: u32 = 32;
@@ -36,7 +36,7 @@ pub(super) fn grace_half_slots(leaders: &Leaders, me: &Pubkey, parent: Slot, is_
     u32::try_from(consecutive.count()).expect("at most four")
 }
 
-/// Tracks whether a vote of this node has landed since it started (protocol/votes.md#levels).
+/// Tracks whether a vote of this node has landed since it started (protocol/tower.md#levels).
 ///
 /// A node that receives nothing, sends nothing or is far behind must not lead while the cluster advances without it.
 /// Agave requires a rooted vote, and its operator waives that when a whole cluster starts. Here the vote only has to be

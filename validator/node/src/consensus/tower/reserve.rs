@@ -1,4 +1,4 @@
-//! Keeps Tower BFT from using up its leader schedule (protocol/epochs.md#the-reserve).
+//! Keeps Tower BFT from using up its leader schedule (protocol/banks.md#the-reserve).
 //!
 //! The sides of a partition each build a fork, and need slots afterward to outlast their lockouts. With short epochs,
 //! there would be none left. So near the end of the schedule, a leader stays within a few blocks of a supermajority.

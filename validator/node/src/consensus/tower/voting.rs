@@ -18,7 +18,7 @@ use sundog_types::{
     vote::{VoteOnWire, tower_sync_transaction},
 };
 
-/// A vote goes directly to the leaders of the slots this far from now (protocol/votes.md#casting).
+/// A vote goes directly to the leaders of the slots this far from now (protocol/tower.md#casting).
 const LEADER_OFFSETS: [u64; 2] = [0, 2];
 /// The most other nodes that get a broadcast vote. The rest learn of it from gossip.
 const BROADCAST_RECIPIENTS_MAX: usize = 64;

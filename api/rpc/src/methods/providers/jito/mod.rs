@@ -1,4 +1,4 @@
-//! Jito's JSON-RPC for bundles, and Surfpool's variant of it (protocol/bundles.md#json-rpc).
+//! Jito's JSON-RPC for bundles, and Surfpool's variant of it (protocol/rpc.md#bundles).
 
 mod admission;
 pub(crate) mod send;

@@ -1,16 +1,16 @@
-//! The essays' tables match their commands. Any change to a protocol's messages or timing can move the figures.
+//! The tables of the measurements page match their commands. Any change to a protocol's messages or timing can move the figures.
 
 use crate::support::run;
 
 /// Reruns the last row of the smallest cluster, which is cheap and has the most faults. `flags` are the columns that
 /// are also flags of the command.
-fn check_row(protocol: &str, essay: &str, flags: &[&str]) {
-    let (_, rest) = essay
+fn check_row(protocol: &str, page: &str, flags: &[&str]) {
+    let (_, rest) = page
         .split_once(&format!("<!-- sundog sim {protocol}: begin -->"))
         .expect("the table's marker");
     let table = Vec::from_iter(rest.trim_start().lines().take_while(|line| line.starts_with('|')));
     let [head, divider, rows @ ..] = &table[..] else {
-        panic!("the essay has no table")
+        panic!("the page has no table")
     };
     let number = |row: &str, column: &str| {
         let (_, cell) = head
@@ -37,7 +37,7 @@ fn check_row(protocol: &str, essay: &str, flags: &[&str]) {
 }
 
 #[test]
-fn a_row_of_the_turbine_essay_matches_its_command() {
+fn a_row_of_the_turbine_table_matches_its_command() {
     check_row(
         "turbine",
         include_str!("../../../docs/protocol/measurements.md"),
@@ -46,7 +46,7 @@ fn a_row_of_the_turbine_essay_matches_its_command() {
 }
 
 #[test]
-fn a_row_of_the_gossip_essay_matches_its_command() {
+fn a_row_of_the_gossip_table_matches_its_command() {
     check_row(
         "gossip",
         include_str!("../../../docs/protocol/measurements.md"),

@@ -343,7 +343,7 @@ mod tests {
                 CrdsData::DuplicateShred(table_index, chunk.clone()),
                 &self.nodes[number],
             );
-            self.table.offer(NOW, value);
+            self.table.insert(NOW, value);
             self.note(table_index, &chunk)
         }
 

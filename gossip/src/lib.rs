@@ -5,7 +5,7 @@
 //! [`Gossip`]: crate::Gossip
 //! [`ActiveSet::receivers`]: crate::push::active::ActiveSet::receivers
 //! [`Pull::answer`]: crate::pull::Pull::answer
-//! [`Table::offer`]: crate::table::Table::offer
+//! [`Table::insert`]: crate::table::Table::insert
 //! [`Pings`]: crate::ping::Pings
 //! [`peer_slots`]: crate::peer_slots
 //! [`entrypoints`]: crate::pull::entrypoints
@@ -60,7 +60,7 @@ pub mod wire;
 pub use cluster_info::Roster;
 pub use config::{Contact, GossipConfig, KnownPeer};
 pub use drops::DropReason;
-pub use health::{Trouble, TroubleKind};
+pub use health::{HealthWarning, HealthWarningKind};
 pub use ingress::{Checked, ValueCache, check, check_all, rate_limiter::PacketLimits};
 pub use machine::{Gossip, held};
 pub use metrics::Metrics;

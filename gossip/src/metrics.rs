@@ -1,6 +1,6 @@
 //! Counters of gossip.
 
-use crate::{DropReason, drops::ChunkDrop, health::TroubleKind, wire::value::Kind};
+use crate::{DropReason, drops::ChunkDrop, health::HealthWarningKind, wire::value::Kind};
 use sundog_types::metrics::{Count, Tally, Value};
 
 sundog_types::metrics! {
@@ -39,7 +39,7 @@ sundog_types::metrics! {
         /// Duplicate proofs and their chunks dropped, by reason
         gossip_chunks_dropped by reason { chunks: Tally<ChunkDrop> }
         /// Gossip connectivity warnings logged, by kind
-        gossip_troubles by kind { troubles: Tally<TroubleKind> }
+        gossip_troubles by kind { troubles: Tally<HealthWarningKind> }
         /// Unsolicited gossip pull responses, and stale values in pull responses
         gossip_odd_answers by what { unasked = unasked, pulled_old = old }
         /// Gossip packets accepted

@@ -369,7 +369,7 @@ mod tests {
     }
 
     fn insert(table: &mut Table, index: u8, value: EpochSlots, number: u64) {
-        table.offer(NOW, CrdsValue::sign(CrdsData::EpochSlots(index, value), &node(number)));
+        table.insert(NOW, CrdsValue::sign(CrdsData::EpochSlots(index, value), &node(number)));
     }
 
     fn numbers(slots: &[Slot]) -> Vec<u64> {

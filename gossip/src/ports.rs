@@ -1,7 +1,7 @@
 //! Inputs and effects of gossip.
 
 use crate::wire::{duplicate::DuplicateProof, kinds::Vote, value::CrdsData};
-use crate::{health::Trouble, ingress::Checked};
+use crate::{health::HealthWarning, ingress::Checked};
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
@@ -65,14 +65,14 @@ pub enum Effect {
         proof: Box<DuplicateProof>,
     },
     /// Another instance of this node started after this one. Two must not vote at once: stop this one.
-    AnotherInstance {
+    DuplicateInstance {
         /// When it started, in microseconds since the Unix epoch.
         outset_us: u64,
         /// Where it listens.
         gossip: Option<SocketAddr>,
     },
     /// A warning for the operator. Each kind is emitted at most once a minute.
-    Trouble(Trouble),
+    HealthWarning(HealthWarning),
 }
 
 impl Effect {

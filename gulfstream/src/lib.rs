@@ -74,5 +74,5 @@ pub(crate) use retry_pool::RETRY_SLOTS;
 pub(crate) use sigverify::dedup::DEDUP_SLOTS;
 pub(crate) use sigverify::queues::CHECK_BATCH_MAX;
 pub use sigverify::queues::CHECKS_MAX;
-pub use trail::{MARKS_MAX, Mark, Step, Trail};
+pub use trail::{MARKS_MAX, Mark, Step, TransactionTracer};
 pub use vote_storage::VOTERS_MAX;

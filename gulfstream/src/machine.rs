@@ -2,10 +2,10 @@
 
 use crate::bundles::{Bundles, Message, Submission};
 use crate::forwarding::{Forwarding, Port};
-use crate::pace::{self, Pace};
+use crate::pace::{self, IngressPacer};
 use crate::retry_pool::{RETRIES_PER_CALL_MAX, RetryPool};
-use crate::sigverify::{SigVerify, queues::Origin};
-use crate::{Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, Step, Trail};
+use crate::sigverify::{SigVerify, queues::PacketOrigin};
+use crate::{Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, Step, TransactionTracer};
 use crate::{VerifiedTransaction, signature_of};
 use crate::{container::TransactionContainer, leaders::UpcomingLeaders, vote_storage::VoteStorage};
 use bytes::Bytes;
@@ -29,7 +29,7 @@ pub struct Gulfstream {
     pub(crate) transactions: TransactionContainer,
     votes: VoteStorage,
     pub(crate) retry_pool: RetryPool,
-    pace: Pace,
+    pacer: IngressPacer,
     /// The time of the latest input or timeout.
     now: Now,
     /// When our latest block ended. Held transactions that arrived before then are leftovers: they did not fit into it.
@@ -38,7 +38,7 @@ pub struct Gulfstream {
     /// How long transactions waited in each stage. The leader adds the stages after this machine.
     pub stages: Stages,
     /// What happened to each transaction. The leader adds its steps here, too.
-    pub trail: Trail,
+    pub tracer: TransactionTracer,
     /// Bundles, which are queued and forwarded separately from transactions.
     pub bundles: Bundles,
 }
@@ -54,12 +54,12 @@ impl Gulfstream {
             transactions: TransactionContainer::new(config.slot),
             votes: VoteStorage::new(),
             retry_pool: RetryPool::new(config.slot),
-            pace: Pace::new(config.slot),
+            pacer: IngressPacer::new(config.slot),
             now: Now::default(),
             produced_at: None,
             metrics: Metrics::default(),
             stages: Stages::default(),
-            trail: Trail::default(),
+            tracer: TransactionTracer::default(),
             bundles: Bundles::new(me),
         }
     }
@@ -91,7 +91,7 @@ impl Gulfstream {
     /// The priority above which a transaction would not wait behind a long backlog. `None` while
     /// the backlog is short.
     #[must_use]
-    pub fn overtaking_priority(&self) -> Option<u64> {
+    pub fn backlog_bypass_priority(&self) -> Option<u64> {
         self.retry_pool.front_priority()
     }
 
@@ -101,18 +101,18 @@ impl Gulfstream {
         if self.has_backlog() {
             return pace::BACKLOG_PACE;
         }
-        if self.is_overloaded() || self.pace.is_ahead_of_followers(self.now) {
+        if self.is_overloaded() || self.pacer.is_ahead_of_followers(self.now) {
             return pace::THROTTLED_PACE;
         }
         if self.leaders.leading.is_none() {
-            return self.pace.per_slot_for_non_leader();
+            return self.pacer.per_slot_for_non_leader();
         }
 
         let queued = (self.sigverify.queues.len() + self.transactions.len()) as u64;
-        if queued > self.pace.queue_max() {
+        if queued > self.pacer.queue_max() {
             pace::THROTTLED_PACE
         } else {
-            self.pace.per_slot()
+            self.pacer.per_slot()
         }
     }
 
@@ -122,7 +122,7 @@ impl Gulfstream {
             return false;
         };
         let is_leftover = self.produced_at.is_some_and(|produced_at| oldest <= produced_at);
-        is_leftover && self.pace.is_backlog(self.now, self.transactions.len() as u64, oldest)
+        is_leftover && self.pacer.is_backlog(self.now, self.transactions.len() as u64, oldest)
     }
 
     /// Whether a transaction has waited for [`WAIT_MAX`].
@@ -196,7 +196,7 @@ impl Gulfstream {
     /// Takes back transactions that did not fit into the block. They keep their age, so that they still expire.
     ///
     /// A bundle's transactions were never held and have no age. They are ignored, because they must never land alone.
-    pub fn give_back(&mut self, transactions: Vec<VerifiedTransaction>) {
+    pub fn requeue(&mut self, transactions: Vec<VerifiedTransaction>) {
         for transaction in transactions {
             if let Some(since) = transaction.held_since {
                 self.hold(since, transaction);
@@ -211,8 +211,8 @@ impl Gulfstream {
 
     /// Handles a transaction from the network.
     fn on_packet(&mut self, now: Now, source: Source, packet: Bytes) {
-        let signature = Origin::Network(source).traced_signature(&packet);
-        self.trail.mark(signature, Step::Received(source));
+        let signature = PacketOrigin::Network(source).traced_signature(&packet);
+        self.tracer.mark(signature, Step::Received(source));
         if let Err(why) = self.admit_transaction(now, source, packet) {
             self.count_dropped(signature, why);
         }
@@ -237,7 +237,7 @@ impl Gulfstream {
         // A refused offer is traced too, and a malformed one still counts against its sender's rate limit.
         let decoded = Message::decode(bytes);
         if let Ok(message) = &decoded {
-            self.trail.mark_bundle(message.packets(), &Step::Received(source));
+            self.tracer.mark_bundle(message.packets(), &Step::Received(source));
         }
 
         let Source::Forwarded(peer) = source else {
@@ -254,7 +254,7 @@ impl Gulfstream {
             self.count_dropped(None, why);
             return;
         }
-        self.trail.mark_bundle(&submission.packets, &Step::Submitted);
+        self.tracer.mark_bundle(&submission.packets, &Step::Submitted);
         self.bundles.on_submit(now, submission);
     }
 
@@ -269,7 +269,7 @@ impl Gulfstream {
             self.count_lost(None, DropReason::Malformed);
             return;
         }
-        self.trail.mark(signature, Step::Submitted);
+        self.tracer.mark(signature, Step::Submitted);
 
         // A client that limits our retries resends by itself. Agave forwards each resend, so it replaces our copy.
         if self.retry_pool.accepts_resend(&signature) {
@@ -278,26 +278,26 @@ impl Gulfstream {
 
         if let Err(why) = self.retry_pool.insert(signature, last_valid, retries_max) {
             self.count_lost(signature, why);
-        } else if let Err(why) = self.sigverify.queues.push(now, Origin::Rpc(signature), packet) {
+        } else if let Err(why) = self.sigverify.queues.push(now, PacketOrigin::Rpc(signature), packet) {
             self.abandon(signature, why);
         }
     }
 
     fn on_verified(&mut self, now: Now, id: u64, results: Vec<Result<VerifiedTransaction, DropReason>>) {
         for (packet, result) in self.sigverify.queues.finish_batch(id).into_iter().zip(results) {
-            let is_vote = packet.origin == Origin::Network(Source::Vote);
+            let is_vote = packet.origin == PacketOrigin::Network(Source::Vote);
             self.stages
                 .note(Stage::Check, now.since(packet.received_at), u32::from(!is_vote));
 
             match (packet.origin, result) {
-                (Origin::Rpc(_), Ok(transaction)) => self.route_submitted(now, transaction),
-                (Origin::Rpc(signature), Err(why)) => self.abandon(signature, why),
-                (Origin::Network(source), Ok(transaction)) => {
+                (PacketOrigin::Rpc(_), Ok(transaction)) => self.route_submitted(now, transaction),
+                (PacketOrigin::Rpc(signature), Err(why)) => self.abandon(signature, why),
+                (PacketOrigin::Network(source), Ok(transaction)) => {
                     if let Err(why) = self.route_verified(now, source, transaction) {
                         self.count_dropped(packet.signature, why);
                     }
                 }
-                (Origin::Network(_), Err(why)) => self.count_dropped(packet.signature, why),
+                (PacketOrigin::Network(_), Err(why)) => self.count_dropped(packet.signature, why),
             }
         }
     }
@@ -372,7 +372,7 @@ impl Gulfstream {
         let signature = transaction.signature();
         match self.transactions.insert(since, transaction) {
             Ok(evicted) => {
-                self.trail.mark(signature, Step::Held);
+                self.tracer.mark(signature, Step::Held);
                 if let Some(cheapest) = evicted {
                     self.count_dropped(cheapest, DropReason::Outbid);
                 }
@@ -398,7 +398,7 @@ impl Gulfstream {
         } else if let Some(ended) = previous {
             self.produced_at = Some(now);
             let taken = self.transactions.end_block();
-            self.pace.on_produced(now, taken);
+            self.pacer.on_produced(now, taken);
             if self.leaders.should_forward_after(ended) {
                 self.forward_leftovers(now);
             }
@@ -434,7 +434,7 @@ impl Gulfstream {
 
     fn count_dropped(&mut self, signature: impl Into<Option<Signature>>, why: DropReason) {
         self.metrics.dropped[why] += 1;
-        self.trail.mark(signature, Step::Dropped(why));
+        self.tracer.mark(signature, Step::Dropped(why));
     }
 }
 
@@ -489,17 +489,17 @@ impl Machine for Gulfstream {
                 self.leaders.set_slot_duration(now, slot_time);
                 self.transactions.set_slot_time(slot_time);
                 self.retry_pool.set_slot_time(slot_time);
-                self.pace.set_slot_time(slot_time);
+                self.pacer.set_slot_time(slot_time);
             }
             Input::Leading { slot } => self.set_leading(now, slot),
-            Input::Overtaken => {
+            Input::ForwardLeftovers => {
                 if self.leaders.should_forward() {
                     self.forward_leftovers(now);
                 }
             }
 
             Input::Confirmed { after } => {
-                let load_delay = self.pace.on_confirmed(now, after);
+                let load_delay = self.pacer.on_confirmed(now, after);
                 self.retry_pool.on_confirmed(load_delay);
             }
             Input::Landed {
@@ -507,7 +507,7 @@ impl Machine for Gulfstream {
                 signatures,
             } => {
                 self.bundles.on_confirmed(&signatures);
-                self.pace.on_landed(signatures.len() as u64);
+                self.pacer.on_landed(signatures.len() as u64);
                 self.metrics.landed += self.retry_pool.on_landed(block_height, &signatures);
                 for signature in &signatures {
                     self.transactions.remove(signature);
@@ -817,7 +817,7 @@ mod tests {
         cluster.handle(slots(4), Input::Leading { slot: None });
         assert_eq!(sent(&cluster), LEFTOVERS_MAX);
         for _ in 0..2 {
-            cluster.handle(slots(5), Input::Overtaken);
+            cluster.handle(slots(5), Input::ForwardLeftovers);
             assert_eq!(sent(&cluster), LEFTOVERS_MAX + 10);
         }
     }
@@ -932,7 +932,7 @@ mod tests {
         let mut cluster = Cluster::new(&[1]).check(Source::Client(None), &[], 1);
         let taken = cluster.gulfstream.take(1, 9_999);
         assert_eq!(cluster.gulfstream.poll_timeout(), None);
-        cluster.gulfstream.give_back(taken);
+        cluster.gulfstream.requeue(taken);
         assert_eq!(cluster.gulfstream.poll_timeout(), Some(slots(HELD_SLOTS)));
     }
 
@@ -1191,7 +1191,7 @@ mod tests {
         forged[1..65].fill(7);
         cluster.packet(T0, Source::Client(None), &forged.into());
         cluster.packet(T0, Source::Vote, &samples::vote(1, 5));
-        let marks = cluster.gulfstream.trail.take();
+        let marks = cluster.gulfstream.tracer.take();
         assert!(marks.iter().all(|mark| mark.is_of(&[7; 64].into())));
         let steps: Vec<Step> = marks.into_iter().map(|mark| mark.step).collect();
         assert_eq!(

@@ -48,7 +48,7 @@ struct Sample {
 }
 
 /// The number of transactions to read from clients in a slot.
-pub(crate) struct Pace {
+pub(crate) struct IngressPacer {
     slot: Duration,
     /// How long confirmations take without load. Distant nodes make blocks late too, and less load does not fix that.
     baseline: Duration,
@@ -66,7 +66,7 @@ pub(crate) struct Pace {
     awaited: VecDeque<Now>,
 }
 
-impl Pace {
+impl IngressPacer {
     pub(crate) fn new(slot: Duration) -> Self {
         Self {
             slot: slot.max(Duration::from_micros(1)),
@@ -245,7 +245,7 @@ mod tests {
         capacity: u64,
         ingress_nodes: u64,
         network_delay: Duration,
-        pace: Pace,
+        pacer: IngressPacer,
         now: Now,
         /// How far the followers trail the leader.
         lag: Duration,
@@ -259,7 +259,7 @@ mod tests {
                 capacity,
                 ingress_nodes,
                 network_delay: Duration::from_millis(20),
-                pace: Pace::new(SLOT),
+                pacer: IngressPacer::new(SLOT),
                 now: Now::default(),
                 lag: Duration::ZERO,
                 unconfirmed: VecDeque::new(),
@@ -273,12 +273,12 @@ mod tests {
             for _ in 0..STEPS {
                 self.now = self.now.after(SLOT / STEPS);
                 while let Some((at, delay, landed)) = self.unconfirmed.pop_front_if(|(at, ..)| self.now.reached(*at)) {
-                    self.pace.on_confirmed(at, delay);
-                    self.pace.on_landed(landed);
+                    self.pacer.on_confirmed(at, delay);
+                    self.pacer.on_landed(landed);
                 }
 
-                let pace = self.pace.per_slot();
-                let at_leader = if self.pace.is_ahead_of_followers(self.now) {
+                let pace = self.pacer.per_slot();
+                let at_leader = if self.pacer.is_ahead_of_followers(self.now) {
                     THROTTLED_PACE
                 } else {
                     pace
@@ -286,7 +286,7 @@ mod tests {
                 transactions += (at_leader + (self.ingress_nodes - 1) * pace).min(2 * self.capacity);
             }
             transactions /= u64::from(STEPS);
-            self.pace.on_produced(self.now, transactions);
+            self.pacer.on_produced(self.now, transactions);
 
             let work = SLOT * transactions as u32 / self.capacity as u32;
             self.lag = (self.lag + work).saturating_sub(SLOT);
@@ -334,21 +334,21 @@ mod tests {
 
     #[test]
     fn a_leader_waits_only_for_busy_blocks_and_not_forever() {
-        let mut pace = Pace::new(SLOT);
+        let mut pacer = IngressPacer::new(SLOT);
         let start = Now::default();
-        pace.on_produced(start, 3);
-        assert!(!pace.is_ahead_of_followers(start.after(SLOT)));
+        pacer.on_produced(start, 3);
+        assert!(!pacer.is_ahead_of_followers(start.after(SLOT)));
 
         for _ in 0..2 * AWAITED_MAX {
-            pace.on_produced(start, 1_000);
+            pacer.on_produced(start, 1_000);
         }
-        assert_eq!(pace.awaited.len(), AWAITED_MAX);
+        assert_eq!(pacer.awaited.len(), AWAITED_MAX);
         let waits = [SLOT / 4, SLOT, SLOT * CONFIRMATION_TIMEOUT_SLOTS]
-            .map(|time| pace.is_ahead_of_followers(start.after(time)));
+            .map(|time| pacer.is_ahead_of_followers(start.after(time)));
         assert_eq!(waits, [false, true, false]);
 
-        pace.on_confirmed(start.after(SLOT), SLOT);
-        assert!(!pace.is_ahead_of_followers(start.after(SLOT)));
+        pacer.on_confirmed(start.after(SLOT), SLOT);
+        assert!(!pacer.is_ahead_of_followers(start.after(SLOT)));
     }
 
     #[test]
@@ -363,7 +363,7 @@ mod tests {
 
     #[test]
     fn an_idle_cluster_accepts_a_burst_whatever_happened_before() {
-        let mut pace = Pace::new(SLOT);
+        let mut pacer = IngressPacer::new(SLOT);
         let mut now = Now::default();
         for (delay, landed, expected) in [
             (Duration::from_secs(3_600), 500, THROTTLED_PACE),
@@ -371,10 +371,10 @@ mod tests {
         ] {
             for _ in 0..30 {
                 now = now.after(SLOT);
-                pace.on_confirmed(now, delay);
-                pace.on_landed(landed);
+                pacer.on_confirmed(now, delay);
+                pacer.on_landed(landed);
             }
-            assert_eq!((pace.per_slot(), pace.samples.len()), (expected, SAMPLES_MAX));
+            assert_eq!((pacer.per_slot(), pacer.samples.len()), (expected, SAMPLES_MAX));
         }
     }
 
@@ -382,18 +382,18 @@ mod tests {
     fn a_backlog_is_a_long_and_old_queue_in_a_cluster_that_confirms() {
         let slot = Duration::from_millis(400);
         let at = |slots: u32| Now::default().after(slot * slots);
-        let mut pace = Pace::new(slot);
+        let mut pacer = IngressPacer::new(slot);
         for number in 1..=10 {
-            pace.on_confirmed(at(number), Duration::ZERO);
-            pace.on_landed(50);
+            pacer.on_confirmed(at(number), Duration::ZERO);
+            pacer.on_landed(50);
         }
 
-        assert!(pace.is_backlog(at(10), 401, at(6)));
-        assert!(!pace.is_backlog(at(10), 400, at(6)), "eight slots land them all");
+        assert!(pacer.is_backlog(at(10), 401, at(6)));
+        assert!(!pacer.is_backlog(at(10), 400, at(6)), "eight slots land them all");
         assert!(
-            !pace.is_backlog(at(10), 4_000, at(7)),
+            !pacer.is_backlog(at(10), 4_000, at(7)),
             "a burst may still be landed quickly"
         );
-        assert!(!pace.is_backlog(at(15), 4_000, at(6)), "the cluster has halted");
+        assert!(!pacer.is_backlog(at(15), 4_000, at(6)), "the cluster has halted");
     }
 }

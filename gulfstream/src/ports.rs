@@ -77,7 +77,7 @@ pub enum Input {
     },
     /// A new block has moved the tip. Transactions that are still held for a slot of ours that is over go to the next
     /// leaders: blocks can end early, and an overloaded leader has more leftovers than it forwards at once.
-    Overtaken,
+    ForwardLeftovers,
 }
 
 /// What Gulf Stream asks for.

@@ -26,7 +26,7 @@ pub enum Step {
     Dropped(DropReason),
 }
 
-/// One entry of the trail: a step of one transaction.
+/// One entry of a trace: a step of one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mark {
     /// A short hash of the signature.
@@ -84,13 +84,13 @@ fn tag(signature: &Signature) -> u64 {
 
 /// The marks that were made since they were last taken.
 #[derive(Default)]
-pub struct Trail {
+pub struct TransactionTracer {
     /// The time that new marks get. The node sets it.
     pub unix_ms: u64,
     marks: Vec<Mark>,
 }
 
-impl Trail {
+impl TransactionTracer {
     /// Notes a step. A packet without a signature leaves no mark.
     pub fn mark(&mut self, signature: impl Into<Option<Signature>>, step: Step) {
         let is_expiry = step == Step::Dropped(DropReason::Expired);
@@ -144,25 +144,25 @@ mod tests {
 
     #[test]
     fn expiry_is_flagged_explicitly_and_not_inferred_from_the_message() {
-        let mut trail = Trail::default();
+        let mut tracer = TransactionTracer::default();
         let signature = Signature::default();
-        trail.mark(signature, Step::Dropped(DropReason::Expired));
-        trail.mark_expiry(signature, Step::Rejected("too old".into()));
-        trail.mark(signature, Step::Dropped(DropReason::Stale));
-        trail.mark(signature, Step::Rejected("Blockhash not found".into()));
-        let expiries: Vec<bool> = trail.take().iter().map(Mark::is_expiry).collect();
+        tracer.mark(signature, Step::Dropped(DropReason::Expired));
+        tracer.mark_expiry(signature, Step::Rejected("too old".into()));
+        tracer.mark(signature, Step::Dropped(DropReason::Stale));
+        tracer.mark(signature, Step::Rejected("Blockhash not found".into()));
+        let expiries: Vec<bool> = tracer.take().iter().map(Mark::is_expiry).collect();
         assert_eq!(expiries, [true, true, false, false]);
     }
 
     #[test]
     fn a_full_trail_makes_no_marks_until_they_are_taken() {
-        let mut trail = Trail::default();
+        let mut tracer = TransactionTracer::default();
         let signature = Signature::from([1; 64]);
         for _ in 0..=MARKS_MAX {
-            trail.mark(signature, Step::Held);
+            tracer.mark(signature, Step::Held);
         }
-        assert_eq!(trail.take().len(), MARKS_MAX);
-        trail.mark(signature, Step::Held);
-        assert!(matches!(&trail.take()[..], [mark] if mark.is_of(&signature) && !mark.is_of(&[2; 64].into())));
+        assert_eq!(tracer.take().len(), MARKS_MAX);
+        tracer.mark(signature, Step::Held);
+        assert!(matches!(&tracer.take()[..], [mark] if mark.is_of(&signature) && !mark.is_of(&[2; 64].into())));
     }
 }

@@ -44,7 +44,7 @@ pub enum RecorderInput {
         mixins: Vec<Hash>,
     },
     /// Stop ticking, and use this configuration from the next start on.
-    Pace(RecorderConfig),
+    SetConfig(RecorderConfig),
     /// Make the remaining ticks of `slot` now. Those of the next slot are due at the usual pace from then on.
     Finish { generation: u64, slot: Slot },
 }

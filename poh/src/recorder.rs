@@ -267,7 +267,7 @@ impl Machine for Recorder {
     fn handle(&mut self, now: Now, input: RecorderInput, out: &mut Effects<RecorderEffect>) {
         match input {
             RecorderInput::Sleep => self.run = None,
-            RecorderInput::Pace(config) => {
+            RecorderInput::SetConfig(config) => {
                 let metrics = std::mem::take(&mut self.metrics);
                 *self = Self::new(config);
                 self.metrics = metrics;

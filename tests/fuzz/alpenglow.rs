@@ -2,7 +2,7 @@
 
 use super::{PerByte, survives};
 use sundog_tests::run::Run;
-use sundog_turbine::repair::wire::Proven;
+use sundog_turbine::repair::wire::BlockIdResponse;
 use sundog_types::{
     Hash, Slot,
     alpenglow::{BlockRef, Certificate, Claim, Marker, Message, Signature, Signers, Vote},
@@ -55,12 +55,12 @@ fn markers() -> Vec<Vec<u8>> {
 }
 
 fn answers() -> Vec<Vec<u8>> {
-    let parent = Proven::Parent {
+    let parent = BlockIdResponse::Parent {
         sets: 3,
         parent: BLOCK,
         proof: vec![5; 40],
     };
-    let root = Proven::SetRoot {
+    let root = BlockIdResponse::SetRoot {
         root: [6; 20],
         proof: vec![5; 60],
     };
@@ -84,5 +84,5 @@ fn mutated_block_markers_are_survived() {
 
 #[test]
 fn mutated_answers_to_repair_by_id_are_survived() {
-    survives(answers, PerByte(1), |bytes| Proven::decode(bytes).is_some());
+    survives(answers, PerByte(1), |bytes| BlockIdResponse::decode(bytes).is_some());
 }

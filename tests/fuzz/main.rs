@@ -20,8 +20,8 @@ use std::{
     sync::Mutex,
 };
 use sundog_turbine::{
-    Timeline,
-    repair::wire::{AncestorHashes, Ask, Packet, decode_ping, split_shred_response},
+    ShredTimeline,
+    repair::wire::{AncestorHashes, Packet, RepairType, decode_ping, split_shred_response},
     sync::Message,
     window::duplicate_proof,
 };
@@ -147,16 +147,16 @@ fn mutated_repair_requests_are_survived() {
 #[test]
 fn mutated_repair_responses_are_survived() {
     let slot = Slot::new(5_000);
-    let asks = [
-        Ask::Window { slot, index: 5 },
-        Ask::Highest { slot, index: 0 },
-        Ask::Orphan { slot },
+    let repair_types = [
+        RepairType::Window { slot, index: 5 },
+        RepairType::Highest { slot, index: 0 },
+        RepairType::Orphan { slot },
     ];
     survives(samples::repair_responses, PerByte(2), |bytes| {
         let ping = decode_ping(bytes).is_some();
         let ancestors = AncestorHashes::decode(bytes).is_some();
         let shred = split_shred_response(bytes).is_some_and(|(shred, _)| {
-            black_box(asks.map(|ask| ask.answered_by(&shred)));
+            black_box(repair_types.map(|repair_type| repair_type.verify_response(&shred)));
             read_shred(&shred)
         });
         ping || ancestors || shred
@@ -209,7 +209,9 @@ fn mutated_bundles_are_survived() {
 #[test]
 fn mutated_timelines_are_survived() {
     // An arrival takes at least 3 bytes on the wire, and about 50 in memory.
-    survives(samples::timelines, PerByte(64), |bytes| Timeline::decode(bytes).is_ok());
+    survives(samples::timelines, PerByte(64), |bytes| {
+        ShredTimeline::decode(bytes).is_ok()
+    });
 }
 
 #[test]

@@ -21,7 +21,7 @@ use sundog_turbine::{
     ports::Sender,
     sync::{Held, Hello, Message, PROTOCOL, PeerEntry, Refusal, Role, StoredBlock},
     window::duplicate_proof,
-    window::timeline::{Arrival, ArrivalPath, Timeline},
+    window::timeline::{Arrival, ArrivalPath, ShredTimeline},
 };
 use sundog_types::{
     Hash, Pubkey, Slot,
@@ -223,7 +223,7 @@ pub(crate) fn timelines() -> Vec<Vec<u8>> {
         index: number * 11,
         how: ways[number as usize % ways.len()],
     };
-    let timeline = |count: u32| Timeline {
+    let timeline = |count: u32| ShredTimeline {
         slot: Slot::new(1 << 33),
         parent: count.is_multiple_of(2).then(|| Slot::new(7)),
         leader: from,

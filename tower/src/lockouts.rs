@@ -29,7 +29,7 @@ impl Lockout {
 
     /// Whether the lockout is still in force at `slot`.
     #[must_use]
-    pub fn binds_at(&self, slot: Slot) -> bool {
+    pub fn is_locked_out_at(&self, slot: Slot) -> bool {
         self.last_locked_out() >= slot
     }
 }
@@ -79,7 +79,7 @@ impl Lockouts {
         }
 
         // Expired votes are popped from the top only, so one stays for as long as a vote above it is in force.
-        while self.votes.last().is_some_and(|vote| !vote.binds_at(slot)) {
+        while self.votes.last().is_some_and(|vote| !vote.is_locked_out_at(slot)) {
             self.votes.pop();
         }
 
@@ -148,7 +148,7 @@ impl Lockouts {
     /// The oldest vote that forbids a vote for `slot`: it would stay in the stack, and is not for an ancestor of
     /// `slot`.
     #[must_use]
-    pub fn forbidding(&self, slot: Slot, is_ancestor: impl Fn(Slot) -> bool) -> Option<Lockout> {
+    pub fn conflicting_lockout(&self, slot: Slot, is_ancestor: impl Fn(Slot) -> bool) -> Option<Lockout> {
         let mut after = self.clone();
         after.vote(slot);
         let forbidding = after
@@ -258,7 +258,7 @@ mod tests {
         let lockouts = Lockouts::from_parts(&[(64, 4), (65, 3), (66, 2), (67, 1)], None);
         let until = |slot| {
             lockouts
-                .forbidding(Slot::new(slot), |_| false)
+                .conflicting_lockout(Slot::new(slot), |_| false)
                 .map(|vote| vote.last_locked_out().get())
         };
         assert_eq!([68, 80, 81].map(until), [Some(80), Some(80), None]);

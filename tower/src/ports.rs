@@ -66,9 +66,9 @@ pub enum Input {
     Epoch { first: Slot, stakes: Arc<EpochStakes> },
     /// A node lists the slot in its EpochSlots (protocol/gossip.md#epoch-slots), which counts toward propagation.
     Announced { node: Pubkey, slot: Slot },
-    /// The response to [`Effect::OtherVersion`]: our version of the slot was dumped with its descendants, and the other
-    /// version is being repaired.
-    Forgotten {
+    /// The response to [`Effect::DumpThenRepair`]: our version of the slot was dumped with its descendants, and the
+    /// other version is being repaired.
+    Dumped {
         slot: Slot,
         /// Whether votes of more than 52% of the stake prove that the cluster chose another version. Our peers' word is
         /// enough to dump a block, but releases us from no lockout.
@@ -80,7 +80,7 @@ pub enum Input {
     /// This node has caught up with the cluster, and would have seen votes from an earlier run in blocks or gossip.
     CaughtUp,
     /// The ledger has been replayed as far as it ever will be, so we know all our votes that landed in it.
-    Reexecuted,
+    LedgerReplayed,
     /// The tower of the [`Effect::Save`] with this id is durable.
     Saved { id: u64 },
 }
@@ -110,7 +110,7 @@ pub enum Effect {
     Finalized { slot: Slot },
     /// The cluster duplicate-confirmed this bank hash, but our block is dead or has another. Dump ours and repair the
     /// slot.
-    OtherVersion { slot: Slot, hash: Hash },
+    DumpThenRepair { slot: Slot, hash: Hash },
     /// We replayed a block to a different bank hash than the cluster did. We do not vote while the mismatch lasts.
     Diverged(Divergence),
     /// An optimistically confirmed block is not on the rooted fork, so some validators broke the voting rules.

@@ -33,7 +33,7 @@ pub enum Switch {
 }
 
 /// The arguments of [`check`].
-pub struct Question<'a> {
+pub struct SwitchQuery<'a> {
     /// The parent of every known block above the root.
     pub parents: &'a dyn Fn(Slot) -> Option<Slot>,
     /// This node's root.
@@ -61,8 +61,8 @@ pub struct Question<'a> {
 /// Checks whether more than [`THRESHOLD`] of the stake is locked out of our last vote's fork, so that we may leave it
 /// for the candidate: Agave's `check_switch_threshold`.
 #[must_use]
-pub fn check(question: &Question<'_>) -> Switch {
-    let Question {
+pub fn check(question: &SwitchQuery<'_>) -> Switch {
+    let SwitchQuery {
         root,
         last_vote,
         candidate,
@@ -120,7 +120,7 @@ pub fn check(question: &Question<'_>) -> Switch {
 
 /// The ancestors of the last vote and of the candidate.
 struct Ancestors<'a> {
-    question: &'a Question<'a>,
+    question: &'a SwitchQuery<'a>,
     of_last_vote: Fork,
     of_candidate: Fork,
     /// Cached by block, because many validators vote for the same few blocks.
@@ -128,7 +128,7 @@ struct Ancestors<'a> {
 }
 
 impl<'a> Ancestors<'a> {
-    fn new(question: &'a Question<'a>) -> Self {
+    fn new(question: &'a SwitchQuery<'a>) -> Self {
         let parent_of = question.parents;
         let ancestors_of = |slot| Fork(successors(parent_of(slot), |&slot| parent_of(slot)).collect());
 

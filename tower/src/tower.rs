@@ -149,7 +149,7 @@ impl Tower {
             let last = self.lockouts.last_voted().or(self.lockouts.root()).unwrap_or(slot);
             return Err(Abstain::NotNewer { last });
         }
-        match self.lockouts.forbidding(slot, is_ancestor) {
+        match self.lockouts.conflicting_lockout(slot, is_ancestor) {
             Some(vote) => Err(Abstain::LockedOut {
                 by: vote.slot,
                 until: vote.last_locked_out(),

@@ -22,7 +22,7 @@ const VOTES_MAX: usize = 512;
 pub struct Start {
     /// We have no tower file but may have voted before, so we do not vote until [`crate::Input::CaughtUp`].
     pub listen: bool,
-    /// The ledger is being replayed, so we do not vote until [`crate::Input::Reexecuted`].
+    /// The ledger is being replayed, so we do not vote until [`crate::Input::LedgerReplayed`].
     pub reexecute: bool,
     /// The operator permits voting after votes were lost, once their visible lockouts have expired.
     pub permitted: bool,

@@ -6,7 +6,7 @@
 //! [`ClusterNodes::retransmit_peers`]: crate::ClusterNodes::retransmit_peers
 //! [`recover`]: crate::recover
 //! [`repair`]: crate::repair
-//! [`Serve::answer`]: crate::serve_repair::Serve::answer
+//! [`ServeRepair::answer`]: crate::serve_repair::ServeRepair::answer
 //! [`duplicate_proof`]: crate::window::duplicate_proof
 //! [`sync`]: crate::sync
 //! [`HELD_BYTES_MAX`]: crate::HELD_BYTES_MAX
@@ -76,4 +76,4 @@ pub use shredder::recover::{RecoverError, recover};
 pub use shredder::{FecSet, Shredder};
 pub use window::block::Status;
 pub use window::recovery::RecoverJob;
-pub use window::timeline::{Arrival, ArrivalPath, Timeline, TimelineError};
+pub use window::timeline::{Arrival, ArrivalPath, ShredTimeline, ShredTimelineError};

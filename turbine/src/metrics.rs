@@ -122,7 +122,7 @@ impl From<DropReason> for Refusal {
 
 sundog_types::reasons! {
     /// A node's layer in a shred's tree, as a metric label.
-    pub enum TreePlace {
+    pub enum TreeLayer {
         /// It gets the shred from the leader.
         Root = "root",
         /// It gets the shred from the root.
@@ -139,7 +139,7 @@ sundog_types::metrics! {
     /// own; [`Turbine::metrics`](crate::Turbine::metrics) puts them together.
     pub struct Metrics {
         /// Shreds received through Turbine, by this node's position in the tree
-        turbine_received by place { received_by_place: Tally<TreePlace> }
+        turbine_received by place { received_by_place: Tally<TreeLayer> }
         /// Shreds sent through Turbine: broadcast as leader to the tree's root, or retransmitted to children
         turbine_sent by kind { sent: Tally<SendKind> }
         /// Shreds not broadcast or not retransmitted, by reason

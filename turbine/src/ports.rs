@@ -1,6 +1,6 @@
 //! Turbine's inputs and effects.
 
-use crate::{FecSet, RecoverError, RecoverJob, SendKind, ServedKind, Timeline};
+use crate::{FecSet, RecoverError, RecoverJob, SendKind, ServedKind, ShredTimeline};
 use bytes::Bytes;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{
@@ -69,9 +69,9 @@ pub enum Input {
     },
     /// An FEC set of our own block. Its shreds are assembled and stored like any others, and broadcast to the roots of
     /// their trees.
-    Own { set: FecSet },
+    Broadcast { set: FecSet },
     /// Shreds from the ledger, of a block of ours that did not propagate. They are broadcast again.
-    OwnAgain { shreds: Vec<Bytes> },
+    Rebroadcast { shreds: Vec<Bytes> },
     /// Shreds read from the ledger after a restart. They were verified before they were stored; they are assembled, but
     /// neither retransmitted nor stored again.
     Stored { shreds: Vec<Bytes> },
@@ -94,7 +94,7 @@ pub enum Input {
     Forget(Slot),
     /// Ask a sample of peers for the bank hashes of a slot and its ancestors. If over half of them agree, the result
     /// comes as [`Effect::Ancestors`]; otherwise nothing comes.
-    AskAncestors(Slot),
+    RequestAncestorHashes(Slot),
     /// The cluster has duplicate-confirmed a different block from the one that we hold. Purge ours, and accept only the
     /// confirmed one for as long as the slot is above the root.
     Choose {
@@ -300,7 +300,7 @@ pub enum Effect {
     Ancestors { slot: Slot, hashes: Vec<(Slot, Hash)> },
     /// How the shreds of a slot arrived. Sent when its block is complete, and again when the root passes it if more
     /// arrived since.
-    Timeline { slot: Slot, timeline: Box<Timeline> },
+    ShredTimeline { slot: Slot, timeline: Box<ShredTimeline> },
     /// All data shreds of a block that was asked for by its id, in order. They are neither assembled nor stored.
     Fetched {
         block: BlockRef,

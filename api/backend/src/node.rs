@@ -98,7 +98,7 @@ impl NodeHandle {
         // Count it first, so that concurrent calls see each other.
         let submitted = self.submitted.fetch_add(1, Ordering::Relaxed);
         let view = self.view();
-        let has_room = view.takes(submitted, last_valid_block_height) || view.lets_overtake(submitted, &bytes);
+        let has_room = view.takes(submitted, last_valid_block_height) || view.bypasses_backlog(submitted, &bytes);
         let input = Input::Submit {
             packet: bytes.into(),
             last_valid_block_height,

@@ -42,7 +42,7 @@ const TRY_AGAIN: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\na
     content-length: 0\r\nconnection: close\r\n\r\n";
 
 /// A listener with a capacity.
-pub struct Capped {
+pub struct LimitedListener {
     listener: TcpListener,
     limit: Arc<ConnectionLimit>,
     lingering: Arc<Semaphore>,
@@ -51,7 +51,7 @@ pub struct Capped {
     traffic: Arc<Traffic>,
 }
 
-impl Capped {
+impl LimitedListener {
     /// At most `connections` at a time; one that is silent for `idle_timeout` is closed unless it is busy.
     pub fn new(listener: TcpListener, connections: usize, idle_timeout: Duration, traffic: Arc<Traffic>) -> Self {
         let lingering = Arc::new(Semaphore::new(LINGERING_MAX));
@@ -284,29 +284,29 @@ pub(crate) mod tests {
     use super::*;
 
     /// A listener on a free port, with this capacity.
-    pub(crate) async fn listen(capacity: usize) -> (Capped, SocketAddr) {
+    pub(crate) async fn listen(capacity: usize) -> (LimitedListener, SocketAddr) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         (
-            Capped::new(listener, capacity, Duration::from_secs(60), Arc::default()),
+            LimitedListener::new(listener, capacity, Duration::from_secs(60), Arc::default()),
             address,
         )
     }
 
-    async fn capped(idle_timeout: Duration, write_timeout: Duration) -> (Connection, TcpStream) {
-        let (capped, address) = listen(1).await;
-        let mut capped = Capped {
+    async fn limited(idle_timeout: Duration, write_timeout: Duration) -> (Connection, TcpStream) {
+        let (limited, address) = listen(1).await;
+        let mut limited = LimitedListener {
             idle_timeout,
             write_timeout,
-            ..capped
+            ..limited
         };
         let client = TcpStream::connect(address).await.expect("connects");
-        (capped.accept().await.0, client)
+        (limited.accept().await.0, client)
     }
 
     #[tokio::test]
     async fn a_silent_connection_times_out_unless_it_is_busy() {
-        let (mut served, _silent) = capped(Duration::from_millis(20), WRITE_TIMEOUT).await;
+        let (mut served, _silent) = limited(Duration::from_millis(20), WRITE_TIMEOUT).await;
         let busy = served.permit().mark_busy();
         let waits = timeout(Duration::from_millis(100), served.read(&mut [0; 1])).await;
         assert!(waits.is_err(), "it waits for an answer");
@@ -317,7 +317,7 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn a_write_times_out_only_if_the_client_stops_reading() {
-        let (mut served, mut client) = capped(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
+        let (mut served, mut client) = limited(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
         let large_response = vec![7; 32 << 20];
         let reads = tokio::spawn(async move {
             let mut buffer = vec![0; 1 << 20];
@@ -342,7 +342,7 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn the_last_response_arrives_despite_unread_input() {
-        let (mut served, mut client) = capped(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
+        let (mut served, mut client) = limited(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
         let sends = tokio::spawn(async move {
             client
                 .write_all(&vec![1; 8 << 20])

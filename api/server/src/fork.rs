@@ -1,6 +1,6 @@
 //! Serves a fork's accounts to the nodes of a localnet. Only the localnet knows the source's URL, and holds the cache.
 
-use crate::{capped::Capped, http_server};
+use crate::{capped::LimitedListener, http_server};
 use axum::{Router, body::Bytes, routing::post};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -57,7 +57,7 @@ pub fn serve_upstream(listener: TcpListener, token: &str, upstream: impl Upstrea
         .build()?;
     listener.set_nonblocking(true)?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
-    let listener = Capped::new(listener, CONNECTIONS_MAX, 2 * TIMEOUT, Arc::default());
+    let listener = LimitedListener::new(listener, CONNECTIONS_MAX, 2 * TIMEOUT, Arc::default());
     let serving = http_server::serve(listener, move |_, _| router.clone());
 
     std::thread::Builder::new()

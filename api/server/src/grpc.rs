@@ -1,7 +1,7 @@
 //! Puts gRPC connections under the same limits as JSON-RPC: the memory budget, fair turns and eviction when idle.
 
 use crate::{
-    capped::Capped,
+    capped::LimitedListener,
     connection_limit::ConnectionPermit,
     geyser::{Guard, Peer, Server},
     turns::{Client, Clients, Turns},
@@ -45,7 +45,7 @@ impl Peer for Caller {
 }
 
 /// Serves gRPC until the runtime ends.
-pub async fn serve(mut listener: Capped, server: Server, budget: Arc<Budget>) -> std::io::Result<()> {
+pub async fn serve(mut listener: LimitedListener, server: Server, budget: Arc<Budget>) -> std::io::Result<()> {
     let clients = Clients::new(&budget);
     // Streams have turns of their own, so that a long account scan over JSON-RPC does not make them lag.
     let turns = Turns::new(Cores::detect().rpc_calls());

@@ -2,7 +2,7 @@
 
 use crate::{
     calls::Calls,
-    capped::Capped,
+    capped::LimitedListener,
     cheat_calls::{self, LARGE_BODIES_MAX, WAITING_MAX},
     http_server,
     served::{Found, Served},
@@ -94,14 +94,14 @@ impl Routes {
     }
 
     /// Serves them until the runtime ends.
-    pub async fn serve(self, listener: Capped) -> std::io::Result<()> {
+    pub async fn serve(self, listener: LimitedListener) -> std::io::Result<()> {
         http_server::serve(listener, |from, _| self.for_client(from)).await
     }
 }
 
 /// Serves new [`Routes`] until the runtime ends.
 pub async fn serve(
-    listener: Capped,
+    listener: LimitedListener,
     (rpc, chain): (Arc<Rpc>, Arc<dyn Chain>),
     files: Arc<Served>,
     budget: Arc<Budget>,

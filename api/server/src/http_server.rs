@@ -2,7 +2,7 @@
 //! is not evicted.
 
 use crate::{
-    capped::{Capped, Connection},
+    capped::{Connection, LimitedListener},
     connection_limit::{BusyGuard, ConnectionPermit},
     half_close::HalfClosable,
 };
@@ -34,7 +34,7 @@ const HALF_CLOSE_GRACE: Duration = Duration::from_secs(2);
 /// Serves requests until the runtime ends. `router` makes each connection's router from its remote address and its
 /// permit.
 pub async fn serve(
-    mut listener: Capped,
+    mut listener: LimitedListener,
     router: impl Fn(SocketAddr, &Arc<ConnectionPermit>) -> Router + Send,
 ) -> std::io::Result<()> {
     loop {
@@ -148,7 +148,7 @@ mod tests {
             let address = listener.local_addr().expect("bound");
             let traffic = Arc::<Traffic>::default();
             let permits = Arc::new(Semaphore::new(0));
-            let capped = Capped::new(listener, capacity, Duration::from_secs(60), Arc::clone(&traffic));
+            let limited = LimitedListener::new(listener, capacity, Duration::from_secs(60), Arc::clone(&traffic));
             let waits = Arc::clone(&permits);
             let slow = move || async move {
                 waits.acquire().await.expect("open").forget();
@@ -157,7 +157,7 @@ mod tests {
             let router = Router::new()
                 .route("/", get(|| async { "hello" }))
                 .route("/slow", get(slow));
-            tokio::spawn(serve(capped, move |_, _| router.clone()));
+            tokio::spawn(serve(limited, move |_, _| router.clone()));
             Self {
                 address,
                 permits,
@@ -254,7 +254,7 @@ mod tests {
     }
 
     /// A client that has sent a request, and the channel that supplies the response once the handler has started.
-    async fn pending_request(grace: Duration) -> (TcpStream, oneshot::Sender<Vec<u8>>, Capped) {
+    async fn pending_request(grace: Duration) -> (TcpStream, oneshot::Sender<Vec<u8>>, LimitedListener) {
         let (mut listener, address) = listen(1).await;
         let (started, mut handlers) = mpsc::channel(1);
         let handler = move || async move {

@@ -85,7 +85,11 @@ impl Served {
             return from_file(&root.offer());
         };
         let part = root.part(part.parse().ok()?);
-        if !self.faults.conduct().is_some_and(|conduct| conduct.has(&Fault::Forge)) {
+        if !self
+            .faults
+            .node_faults()
+            .is_some_and(|node_faults| node_faults.has(&Fault::Forge))
+        {
             return from_file(&part);
         }
 

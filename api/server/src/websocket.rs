@@ -3,7 +3,7 @@
 //! Each socket has a task. One thread runs the state machine for all sockets, and queues their outgoing messages.
 
 use crate::{
-    capped::Capped,
+    capped::LimitedListener,
     cheat_calls::{self, WAITING_MAX},
     connection_limit::{BusyGuard, ConnectionLimit, ConnectionPermit},
     http_server,
@@ -209,7 +209,7 @@ pub trait Publisher {
 
 /// Serves subscriptions until the runtime ends. The memory of what is sent counts toward the budget.
 pub async fn serve(
-    listener: Capped,
+    listener: LimitedListener,
     chain: Arc<dyn Chain>,
     budget: Arc<Budget>,
     feed: impl Publisher,

@@ -82,7 +82,7 @@ pub fn pong_hash(token: &[u8; 32]) -> Hash {
 }
 
 /// A node at an address.
-pub type Place = (Pubkey, SocketAddr);
+pub type NodeAddress = (Pubkey, SocketAddr);
 
 /// What is known of a node at an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,8 +112,8 @@ pub struct AddressProofs {
     secret: [u8; 32],
     pause: PingPause,
     /// How often each silent place was pinged.
-    pinged: Recent<Place, u32>,
-    proven: Recent<Place, ()>,
+    pinged: Recent<NodeAddress, u32>,
+    proven: Recent<NodeAddress, ()>,
     /// Proven places of each address and each host.
     addresses: BTreeMap<SocketAddr, u32>,
     hosts: BTreeMap<Host, u32>,
@@ -135,7 +135,7 @@ impl AddressProofs {
 
     /// Whether the place is proven, and whether a ping is due.
     #[must_use]
-    pub fn status(&self, now: Now, place: &Place) -> AddressStatus {
+    pub fn status(&self, now: Now, place: &NodeAddress) -> AddressStatus {
         let age = self.proven.get(place).map(|(at, ())| now.since(at));
         let waits = self.pinged.get(place).is_some_and(|(at, times)| {
             let pause = self.pause.first.saturating_mul(*times).min(self.pause.longest);
@@ -161,12 +161,12 @@ impl AddressProofs {
 
     /// Whether this place was pinged and has not answered yet.
     #[must_use]
-    pub fn is_pinged(&self, place: &Place) -> bool {
+    pub fn is_pinged(&self, place: &NodeAddress) -> bool {
         self.pinged.get(place).is_some()
     }
 
     /// The token for a ping that is sent to a place now.
-    pub fn ping(&mut self, now: Now, place: Place) -> [u8; 32] {
+    pub fn ping(&mut self, now: Now, place: NodeAddress) -> [u8; 32] {
         let times = self.pinged.get(&place).map_or(0, |(_, times)| *times);
         self.pinged.note(now, place, times.saturating_add(1));
         self.token(period(now), &place)
@@ -174,7 +174,7 @@ impl AddressProofs {
 
     /// Whether a pong from this place has the hash that a recent ping asked for. Its signature is not checked.
     #[must_use]
-    pub fn expects(&self, now: Now, place: &Place, hash: &Hash) -> bool {
+    pub fn expects(&self, now: Now, place: &NodeAddress, hash: &Hash) -> bool {
         let last = period(now);
         let periods = [Some(last), last.checked_sub(1)];
         periods
@@ -184,7 +184,7 @@ impl AddressProofs {
     }
 
     /// Notes that a place has answered.
-    pub fn prove(&mut self, now: Now, place: Place) {
+    pub fn prove(&mut self, now: Now, place: NodeAddress) {
         self.pinged.remove(&place);
         if self.proven.get(&place).is_none() {
             *self.addresses.entry(place.1).or_default() += 1;
@@ -204,13 +204,13 @@ impl AddressProofs {
         self.pinged.forget_before(before(now, TOKEN_LASTS));
     }
 
-    fn uncount(&mut self, place: Option<Place>) {
+    fn uncount(&mut self, place: Option<NodeAddress>) {
         let Some((_, address)) = place else { return };
         uncount(&mut self.addresses, &address);
         uncount(&mut self.hosts, &Host::of(&address));
     }
 
-    fn token(&self, period: u64, (identity, address): &Place) -> [u8; 32] {
+    fn token(&self, period: u64, (identity, address): &NodeAddress) -> [u8; 32] {
         let ip = match address.ip() {
             IpAddr::V4(ip) => ip.to_ipv6_mapped().octets(),
             IpAddr::V6(ip) => ip.octets(),
@@ -255,8 +255,8 @@ impl AddressProofs {
     /// Bytes that a full tracker of this capacity holds, at most.
     #[must_use]
     pub const fn held_bytes_at(capacity: usize) -> usize {
-        Recent::<Place, u32>::held_bytes_at(capacity)
-            + Recent::<Place, ()>::held_bytes_at(capacity)
+        Recent::<NodeAddress, u32>::held_bytes_at(capacity)
+            + Recent::<NodeAddress, ()>::held_bytes_at(capacity)
             + held_by::<SocketAddr, u32>(capacity)
             + held_by::<Host, u32>(capacity)
     }
@@ -291,7 +291,7 @@ mod tests {
         }
     }
 
-    fn place(number: u32, port: u16) -> Place {
+    fn place(number: u32, port: u16) -> NodeAddress {
         let mut bytes = [0; 32];
         bytes[..4].copy_from_slice(&number.to_le_bytes());
         (

@@ -9,7 +9,7 @@
 pub(crate) mod registry;
 mod roster;
 
-use crate::table::{Offered, Stakes, Table, is_fresh, is_from_the_future};
+use crate::table::{InsertOutcome, Stakes, Table, is_fresh, is_from_the_future};
 use crate::wire::value::{CrdsData, CrdsValue, Kind, Label};
 use crate::wire::{contact::ContactInfo, duplicate::DuplicateProof};
 use crate::{config::GossipConfig, context::Context, drops::DropReason, ports::Effect};
@@ -209,9 +209,9 @@ impl ClusterInfo {
         }
 
         match self.table.compare(now, value) {
-            Offered::New | Offered::Newer => {}
-            Offered::Duplicate => return Err(DropReason::Duplicate),
-            Offered::Stale | Offered::Full | Offered::Retired => return Err(DropReason::Stale),
+            InsertOutcome::New | InsertOutcome::Newer => {}
+            InsertOutcome::Duplicate => return Err(DropReason::Duplicate),
+            InsertOutcome::Stale | InsertOutcome::Full | InsertOutcome::Retired => return Err(DropReason::Stale),
         }
 
         // An expired value must not bring back a node that we have purged.
@@ -237,7 +237,7 @@ impl ClusterInfo {
 
     fn is_expired(&self, now: Now, value: &CrdsValue) -> bool {
         let age_ms = now.unix_ms.saturating_sub(value.wallclock());
-        u128::from(age_ms) > self.table.lasts(&value.origin()).as_millis()
+        u128::from(age_ms) > self.table.timeout_for(&value.origin()).as_millis()
     }
 
     /// Inserts a value that passed [`Self::filter`]. Returns the gossip address that its origin had until now.
@@ -253,7 +253,7 @@ impl ClusterInfo {
             .zip(value.contact())
             .is_some_and(|(old, new)| new.differs_only_in_wallclock(old));
 
-        self.table.offer(cx.now, value.clone()).taken()?;
+        self.table.insert(cx.now, value.clone()).into_result()?;
         self.push_by(cx.now.after(self.push_delay));
 
         if route == GossipRoute::PullResponse {
@@ -301,7 +301,7 @@ impl ClusterInfo {
         let Some(other) = value.contact() else { return };
         let our_address = self.my_contact_info().and_then(|own| own.contact()?.gossip());
         if (other.outset, other.gossip()) > (self.publisher.outset_us(), our_address) {
-            cx.effects.push(Effect::AnotherInstance {
+            cx.effects.push(Effect::DuplicateInstance {
                 outset_us: other.outset,
                 gossip: other.gossip(),
             });
@@ -443,7 +443,7 @@ impl ClusterInfo {
         };
 
         if self.is_tracked(&self.id) {
-            self.table.offer(cx.now, value);
+            self.table.insert(cx.now, value);
             self.push_by(cx.now);
         } else if value.contact().is_some() {
             self.untracked_contact = Some(value);

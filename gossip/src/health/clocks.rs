@@ -7,7 +7,7 @@
 //! sample is the most accurate one.
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
-use sundog_types::{Now, Pubkey, bounded::held_by, compact::CompactSort, ping::Place};
+use sundog_types::{Now, Pubkey, bounded::held_by, compact::CompactSort, ping::NodeAddress};
 
 /// How many peers we sample. Further ones are ignored until an entry expires, so that a flood of new identities cannot
 /// evict established peers.
@@ -58,7 +58,7 @@ impl PeerClock {
 
 impl Clocks {
     /// Records a sample of a peer's wallclock, in milliseconds since the Unix epoch.
-    pub(crate) fn note(&mut self, now: Now, (identity, address): Place, wallclock: u64) {
+    pub(crate) fn note(&mut self, now: Now, (identity, address): NodeAddress, wallclock: u64) {
         if self.peers.len() >= CLOCKS_MAX && !self.peers.contains_key(&identity) {
             return;
         }
@@ -108,7 +108,7 @@ impl Clocks {
     }
 
     /// The peers whose clocks are too far behind ours.
-    pub(crate) fn behind_ours(&self) -> impl Iterator<Item = Place> {
+    pub(crate) fn behind_ours(&self) -> impl Iterator<Item = NodeAddress> {
         let behind = self.peers.iter().filter(|(_, clock)| clock.skew_ms() > SKEW_MAX_MS);
         behind.map(|(identity, clock)| (*identity, clock.address))
     }
@@ -149,7 +149,7 @@ mod tests {
         unix_ms: 1_760_000_000_000,
     };
 
-    fn node(number: u8) -> Place {
+    fn node(number: u8) -> NodeAddress {
         (Pubkey::new_from_array([number; 32]), ([127, 0, 0, number], 1).into())
     }
 

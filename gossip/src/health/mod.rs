@@ -16,7 +16,7 @@ use std::{net::SocketAddr, time::Duration};
 use sundog_types::{Now, Pubkey};
 use trouble::Reports;
 
-pub use trouble::{Trouble, TroubleKind};
+pub use trouble::{HealthWarning, HealthWarningKind};
 
 /// Collects the evidence, and decides when it is enough for a warning.
 #[derive(Default)]
@@ -74,7 +74,7 @@ impl HealthMonitor {
         match self.clocks.off(|node| entrypoints.has_node(node)) {
             // Handling messages late makes our clock look fast, but never slow.
             Some(skew) if skew.by_ms > 0 => self.diagnose_fast_clock(cx, skew, pings),
-            Some(skew) => self.warn(cx, Trouble::ClockOff(skew)),
+            Some(skew) => self.warn(cx, HealthWarning::ClockOff(skew)),
             None => {}
         }
     }
@@ -96,17 +96,17 @@ impl HealthMonitor {
         }
 
         match self.promptness.reception(cx.now) {
-            Reception::Prompt => self.warn(cx, Trouble::ClockOff(skew)),
-            Reception::Late(by) => self.warn(cx, Trouble::Late { by }),
+            Reception::Prompt => self.warn(cx, HealthWarning::ClockOff(skew)),
+            Reception::Late(by) => self.warn(cx, HealthWarning::Late { by }),
             Reception::Unknown => {}
         }
     }
 
     /// Emits a warning, unless one of its kind was emitted in the last minute.
-    pub(crate) fn warn(&mut self, cx: &mut Context, warning: Trouble) {
+    pub(crate) fn warn(&mut self, cx: &mut Context, warning: HealthWarning) {
         if self.reports.allow(cx.now, warning.kind()) {
             cx.metrics.troubles[warning.kind()] += 1;
-            cx.effects.push(Effect::Trouble(warning));
+            cx.effects.push(Effect::HealthWarning(warning));
         }
     }
 
@@ -122,7 +122,7 @@ pub(crate) fn shred_version_mismatch(
     peer: &ContactInfo,
     cluster: &ClusterInfo,
     entrypoints: &Entrypoints,
-) -> Option<Trouble> {
+) -> Option<HealthWarning> {
     // Zero means that a node has no shred version yet. An old contact info may predate a cluster restart.
     let theirs = peer.shred_version;
     let ours = cluster.shred_version();
@@ -137,7 +137,7 @@ pub(crate) fn shred_version_mismatch(
     if !is_entrypoint && !is_staked {
         return None;
     }
-    Some(Trouble::OtherShredVersion { address, theirs, ours })
+    Some(HealthWarning::OtherShredVersion { address, theirs, ours })
 }
 
 fn is_skewed(now: Now, peer: &ContactInfo) -> bool {
@@ -178,7 +178,7 @@ mod tests {
         let warning = |from| shred_version_mismatch(cx.now, from, value.contact().unwrap(), &cluster, &entrypoints);
         assert_eq!(
             warning(address(2)),
-            Some(Trouble::OtherShredVersion {
+            Some(HealthWarning::OtherShredVersion {
                 address: address(2),
                 theirs: 1,
                 ours: 7

@@ -5,7 +5,7 @@
 //! the first pong. Only a quick round trip lets us blame our clock.
 
 use std::time::Duration;
-use sundog_types::{Now, ping::Place};
+use sundog_types::{Now, ping::NodeAddress};
 
 /// How many peers a probe pings. One pong is enough, and the others cover packet loss.
 pub(crate) const PROBE_PEERS_MAX: usize = 3;
@@ -37,7 +37,7 @@ pub(crate) enum Reception {
 #[derive(Debug, Default)]
 pub(crate) struct Promptness {
     /// The peers of the latest probe, until one of them responds.
-    probed: Vec<Place>,
+    probed: Vec<NodeAddress>,
     probed_at: Option<Now>,
     last_quick_pong: Option<Now>,
     /// When we were last late, and by how much.
@@ -77,13 +77,13 @@ impl Promptness {
     }
 
     /// Starts timing a probe of these peers.
-    pub(crate) fn note_pings(&mut self, now: Now, peers: Vec<Place>) {
+    pub(crate) fn note_pings(&mut self, now: Now, peers: Vec<NodeAddress>) {
         self.probed_at = Some(now);
         self.probed = peers;
     }
 
     /// Records a peer's pong. Returns whether it changed the verdict from unknown to prompt.
-    pub(crate) fn note_pong(&mut self, now: Now, peer: &Place) -> bool {
+    pub(crate) fn note_pong(&mut self, now: Now, peer: &NodeAddress) -> bool {
         let Some(probed_at) = self.probed_at else { return false };
         if !self.probed.contains(peer) {
             return false;
@@ -119,7 +119,7 @@ mod tests {
         START.after(Duration::from_millis(ms))
     }
 
-    fn peer(number: u16) -> Place {
+    fn peer(number: u16) -> NodeAddress {
         (
             sundog_types::Pubkey::new_from_array([1; 32]),
             ([127, 0, 0, 1], number).into(),

@@ -8,8 +8,8 @@ use sundog_types::Now;
 pub(crate) const REPORT_EVERY: Duration = Duration::from_secs(60);
 
 sundog_types::reasons! {
-    /// A [`Trouble`] without its details. It labels the metric, and keys the rate limit.
-    pub enum TroubleKind {
+    /// A [`HealthWarning`] without its details. It labels the metric, and keys the rate limit.
+    pub enum HealthWarningKind {
         /// Most peers disagree with our clock.
         Clock = "clock",
         /// Our clock was set back.
@@ -25,7 +25,7 @@ sundog_types::reasons! {
 
 /// A problem that isolates this node. Its `Display` text gives the cause and the remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum HealthWarning {
     /// Most peers disagree with our clock.
     ClockOff(ClockOff),
     /// Our clock was far ahead, and has been corrected.
@@ -53,21 +53,21 @@ pub enum Trouble {
     },
 }
 
-impl Trouble {
-    /// The kind of this trouble.
+impl HealthWarning {
+    /// The kind of this warning.
     #[must_use]
-    pub const fn kind(&self) -> TroubleKind {
+    pub const fn kind(&self) -> HealthWarningKind {
         match self {
-            Self::ClockOff(_) => TroubleKind::Clock,
-            Self::ClockSetBack { .. } => TroubleKind::ClockSetBack,
-            Self::Late { .. } => TroubleKind::Late,
-            Self::OtherShredVersion { .. } => TroubleKind::ShredVersion,
-            Self::EntrypointsSilent { .. } => TroubleKind::Entrypoints,
+            Self::ClockOff(_) => HealthWarningKind::Clock,
+            Self::ClockSetBack { .. } => HealthWarningKind::ClockSetBack,
+            Self::Late { .. } => HealthWarningKind::Late,
+            Self::OtherShredVersion { .. } => HealthWarningKind::ShredVersion,
+            Self::EntrypointsSilent { .. } => HealthWarningKind::Entrypoints,
         }
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for HealthWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ClockOff(ClockOff { by_ms, agreeing, known }) => {
@@ -126,11 +126,11 @@ impl fmt::Display for Trouble {
 
 /// Rate limits warnings, by remembering when each kind was last reported.
 #[derive(Default)]
-pub(crate) struct Reports([Option<Now>; TroubleKind::COUNT]);
+pub(crate) struct Reports([Option<Now>; HealthWarningKind::COUNT]);
 
 impl Reports {
     /// Whether a warning of this kind may be logged now. If so, the next one has to wait for [`REPORT_EVERY`].
-    pub(crate) fn allow(&mut self, now: Now, kind: TroubleKind) -> bool {
+    pub(crate) fn allow(&mut self, now: Now, kind: HealthWarningKind) -> bool {
         let last_report = &mut self.0[kind as usize];
         if last_report.is_some_and(|at| now.since(at) < REPORT_EVERY) {
             return false;
@@ -152,16 +152,16 @@ mod tests {
             mono_us: seconds * 1_000_000,
             unix_ms: 0,
         };
-        assert!(reports.allow(at(0), TroubleKind::Clock));
-        assert!(!reports.allow(at(59), TroubleKind::Clock));
-        assert!(reports.allow(at(59), TroubleKind::Entrypoints));
-        assert!(reports.allow(at(60), TroubleKind::Clock));
+        assert!(reports.allow(at(0), HealthWarningKind::Clock));
+        assert!(!reports.allow(at(59), HealthWarningKind::Clock));
+        assert!(reports.allow(at(59), HealthWarningKind::Entrypoints));
+        assert!(reports.allow(at(60), HealthWarningKind::Clock));
     }
 
     #[test]
     fn the_text_says_which_way_the_clock_is_off() {
         let off = |by_ms| {
-            Trouble::ClockOff(ClockOff {
+            HealthWarning::ClockOff(ClockOff {
                 by_ms,
                 agreeing: 3,
                 known: 4,

@@ -85,7 +85,7 @@ pub(crate) const ORIGIN_KINDS_MAX: usize = 65_536;
 /// its response then counts as unsolicited.
 pub(crate) const REQUESTED_MAX: usize = 4_096;
 
-/// How many addresses we remember pinging. The oldest is evicted, and falls back to [`Trust::Stranger`].
+/// How many addresses we remember pinging. The oldest is evicted, and falls back to [`Trust::Unverified`].
 pub(crate) const PINGED_MAX: usize = 16_384;
 
 /// How long we wait for a pull response or a pong.
@@ -102,7 +102,7 @@ pub(crate) enum Trust {
     /// We are waiting for its pong. It may still be spoofed, because any pull request gets its source pinged.
     Pinged,
     /// We know nothing about it.
-    Stranger,
+    Unverified,
 }
 
 /// The source of a datagram, which decides the buckets that pay for it.
@@ -165,7 +165,7 @@ impl RateLimiter {
         } else if self.was_pinged(now, from) {
             Trust::Pinged
         } else {
-            Trust::Stranger
+            Trust::Unverified
         };
         Sender {
             host: Host::of(from),
@@ -214,7 +214,7 @@ impl RateLimiter {
         }
         match sender.trust {
             Trust::Peer => self.verified_pings.take(now, self.limits.pings_of_peers),
-            Trust::Pinged | Trust::Stranger => self.unverified_pings.take(now, self.limits.pings_of_strangers),
+            Trust::Pinged | Trust::Unverified => self.unverified_pings.take(now, self.limits.pings_of_strangers),
         }
     }
 
@@ -336,12 +336,12 @@ mod tests {
     #[test]
     fn spoofed_addresses_cannot_crowd_out_verified_or_pinged_hosts() {
         let mut limiter = limiter();
-        let spoofed = |number| sender(number, Trust::Stranger);
+        let spoofed = |number| sender(number, Trust::Unverified);
         let taken = (0..100_000)
             .filter(|number| limiter.accept(START, spoofed(*number), 100).is_ok())
             .count();
         assert_eq!(
-            (taken, limiter.datagrams[Trust::Stranger as usize].len()),
+            (taken, limiter.datagrams[Trust::Unverified as usize].len()),
             (2_048, HOSTS_MAX)
         );
         for trust in [Trust::Peer, Trust::Pinged] {
@@ -352,7 +352,7 @@ mod tests {
 
     #[test]
     fn an_unverified_datagram_costs_as_many_signatures_as_it_can_hold() {
-        let stranger = |number| sender(number, Trust::Stranger);
+        let stranger = |number| sender(number, Trust::Unverified);
         for (bytes, checks) in [(0, 1), (132, 1), (133, 2), (PACKET_BYTES, 10)] {
             assert_eq!(estimate_signatures(bytes), checks, "{bytes} bytes");
             let mut limiter = limiter();
@@ -381,14 +381,14 @@ mod tests {
             .filter(|number| limiter.accept(START, spoofed(*number), 100).is_ok())
             .count();
         assert_eq!(taken, 2_048);
-        for trust in [Trust::Peer, Trust::Stranger] {
+        for trust in [Trust::Peer, Trust::Unverified] {
             assert_eq!(limiter.accept(START, sender(5, trust), 100), Ok(()));
         }
     }
 
     #[test]
     fn one_host_alone_reaches_its_own_limit_first() {
-        for (trust, burst) in [(Trust::Peer, 1_024), (Trust::Pinged, 128), (Trust::Stranger, 128)] {
+        for (trust, burst) in [(Trust::Peer, 1_024), (Trust::Pinged, 128), (Trust::Unverified, 128)] {
             let mut limiter = limiter();
             let taken = (0..5_000)
                 .filter(|_| limiter.accept(START, sender(1, trust), 1).is_ok())
@@ -412,7 +412,7 @@ mod tests {
             let mut bytes = [0; 32];
             bytes[..4].copy_from_slice(&number.to_le_bytes());
             let node = Pubkey::new_from_array(bytes);
-            for trust in [Trust::Peer, Trust::Pinged, Trust::Stranger] {
+            for trust in [Trust::Peer, Trust::Pinged, Trust::Unverified] {
                 let sender = sender(number, trust);
                 let _ = limiter.accept(START, sender, 1);
                 limiter.allows_ping(START, sender);

@@ -8,7 +8,7 @@ pub mod message_log;
 mod rounds;
 
 use crate::config::{ConfigError, GossipConfig};
-use crate::health::{HealthMonitor, Trouble};
+use crate::health::{HealthMonitor, HealthWarning};
 use crate::pull::{Pull, entrypoints::Entrypoints};
 use crate::push::{Push, View};
 use crate::{
@@ -210,7 +210,7 @@ impl Gossip {
         if (should_publish || round.should_purge)
             && let Some(by) = cluster.recover_from_clock_change(cx)
         {
-            health.warn(cx, Trouble::ClockSetBack { by });
+            health.warn(cx, HealthWarning::ClockSetBack { by });
         }
         if should_publish {
             cluster.refresh_my_contact_info(cx);
@@ -223,7 +223,7 @@ impl Gossip {
             entrypoints.forget_silent(now, cluster.table());
 
             health.check_clock(cx, entrypoints, pings);
-            if let Some(warning) = entrypoints.trouble(now)
+            if let Some(warning) = entrypoints.warning(now)
                 && cluster.is_alone()
             {
                 health.warn(cx, warning);

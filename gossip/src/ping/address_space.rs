@@ -4,7 +4,7 @@
 
 use crate::wire::contact::{ContactInfo, usable};
 use std::net::{IpAddr, SocketAddr};
-use sundog_types::ping::Place;
+use sundog_types::ping::NodeAddress;
 
 /// Which addresses we talk to at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl AddressSpace {
 
 /// The identity and gossip address in a contact info, if we may send to that address.
 #[must_use]
-pub(crate) fn gossip_node(contact: &ContactInfo, space: AddressSpace) -> Option<Place> {
+pub(crate) fn gossip_node(contact: &ContactInfo, space: AddressSpace) -> Option<NodeAddress> {
     let address = contact.gossip().filter(|address| space.allows(address))?;
     Some((contact.from, address))
 }

@@ -11,7 +11,7 @@
 //! Agave drops a contact info with an unverified address. We hold it until the pong arrives, which saves a joining node
 //! a round of pulls.
 //!
-//! A pong verifies one identity at one address. In this file, a `node` is such a pair, and its type is [`Place`].
+//! A pong verifies one identity at one address. In this file, a `node` is such a pair, and its type is [`NodeAddress`].
 
 mod address_space;
 #[cfg(test)]
@@ -21,7 +21,7 @@ use crate::wire::{Protocol, value::CrdsValue};
 use crate::{config::GossipConfig, context::Context, drops::DropReason, ingress::rate_limiter::Sender, table::Table};
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::bounded::{Recent, before};
-use sundog_types::ping::{AddressProofs, Ping, PingPause, Place, Pong};
+use sundog_types::ping::{AddressProofs, NodeAddress, Ping, PingPause, Pong};
 use sundog_types::rate::{Buckets, Host, Rate};
 use sundog_types::{Now, sign::Sign};
 
@@ -78,7 +78,7 @@ pub struct Pings {
     advertised_addresses: Buckets<SocketAddr>,
     advertised_hosts: Buckets<Host>,
     /// The newest contact info of each node that owes us a pong.
-    waiting: Recent<Place, CrdsValue>,
+    waiting: Recent<NodeAddress, CrdsValue>,
 }
 
 impl Pings {
@@ -110,7 +110,7 @@ impl Pings {
 
     /// Whether this identity has recently answered a ping at this address.
     #[must_use]
-    pub(crate) fn is_verified(&self, now: Now, node: &Place) -> bool {
+    pub(crate) fn is_verified(&self, now: Now, node: &NodeAddress) -> bool {
         self.trusts_everyone || self.proofs.status(now, node).proven
     }
 
@@ -120,7 +120,7 @@ impl Pings {
         self.trusts_everyone || self.proofs.has_proven(address)
     }
 
-    pub(crate) fn awaits_pong(&self, node: &Place) -> bool {
+    pub(crate) fn awaits_pong(&self, node: &NodeAddress) -> bool {
         self.proofs.is_pinged(node)
     }
 
@@ -130,7 +130,7 @@ impl Pings {
     }
 
     /// Whether a node is verified at an address that it called from, or that we chose. Pings it if a ping is due.
-    pub(crate) fn check(&mut self, cx: &mut Context, node @ (_, address): Place) -> bool {
+    pub(crate) fn check(&mut self, cx: &mut Context, node @ (_, address): NodeAddress) -> bool {
         if let Some(ping) = self.ping_if_due(cx.now, node) {
             send_ping(cx, address, ping);
         }
@@ -142,7 +142,7 @@ impl Pings {
     pub(crate) fn check_advertised(
         &mut self,
         cx: &mut Context,
-        node @ (identity, address): Place,
+        node @ (identity, address): NodeAddress,
         sender: Sender,
         table: &Table,
     ) -> Result<bool, DropReason> {
@@ -184,12 +184,12 @@ impl Pings {
     }
 
     /// Signs a ping for the caller to send, and records it as outstanding.
-    pub fn ping(&mut self, now: Now, node: Place) -> Ping {
+    pub fn ping(&mut self, now: Now, node: NodeAddress) -> Ping {
         Ping::new(self.proofs.ping(now, node), &*self.signer)
     }
 
     /// Like [`Self::ping`], unless the node's last pong or our last ping is still fresh.
-    pub(crate) fn ping_if_due(&mut self, now: Now, node: Place) -> Option<Ping> {
+    pub(crate) fn ping_if_due(&mut self, now: Now, node: NodeAddress) -> Option<Ping> {
         if !self.is_ping_due(now, &node) {
             return None;
         }
@@ -197,7 +197,12 @@ impl Pings {
     }
 
     /// Like [`Self::ping_if_due`], within the rate limits for an address that a contact info advertises.
-    pub(crate) fn ping_advertised(&mut self, now: Now, node @ (_, address): Place, is_staked: bool) -> Option<Ping> {
+    pub(crate) fn ping_advertised(
+        &mut self,
+        now: Now,
+        node @ (_, address): NodeAddress,
+        is_staked: bool,
+    ) -> Option<Ping> {
         let is_exempt = is_staked || self.is_verified(now, &node);
         if !self.is_ping_due(now, &node) {
             return None;
@@ -208,7 +213,7 @@ impl Pings {
         Some(self.ping(now, node))
     }
 
-    fn is_ping_due(&self, now: Now, node: &Place) -> bool {
+    fn is_ping_due(&self, now: Now, node: &NodeAddress) -> bool {
         !self.trusts_everyone && self.proofs.status(now, node).due
     }
 
@@ -255,7 +260,7 @@ impl Pings {
     }
 
     /// Releases the contact info that was waiting for this node's pong.
-    pub(crate) fn take_waiting(&mut self, node: &Place) -> Option<CrdsValue> {
+    pub(crate) fn take_waiting(&mut self, node: &NodeAddress) -> Option<CrdsValue> {
         self.waiting.remove(node)
     }
 
@@ -288,7 +293,7 @@ impl Pings {
 pub(crate) const PINGS_BYTES_MAX: usize = AddressProofs::held_bytes_at(ADDRESSES_MAX)
     + Buckets::<SocketAddr>::held_bytes_at(ADVERTISED_MAX)
     + Buckets::<Host>::held_bytes_at(ADVERTISED_MAX)
-    + Recent::<Place, CrdsValue>::held_bytes_at(WAITING_MAX)
+    + Recent::<NodeAddress, CrdsValue>::held_bytes_at(WAITING_MAX)
     + WAITING_MAX * CONTACT_BYTES_MAX;
 
 /// Sends a ping, and tells the rate limiter to expect the pong.

@@ -17,7 +17,7 @@ fn pings() -> Pings {
     Pings::new(signer, [7; 32])
 }
 
-fn peer(number: u32) -> Place {
+fn peer(number: u32) -> NodeAddress {
     let identity = Identity::new(Keypair::new_from_array([2; 32])).identity();
     (identity, SocketAddr::new(IpAddr::from(number.to_be_bytes()), 8_000))
 }

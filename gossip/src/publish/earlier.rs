@@ -21,7 +21,7 @@ const REPUBLISH_INTERVAL: Duration = Duration::from_secs(1);
 /// What peers have sent us under our own identity, by kind and index. A node has at most [`VALUES_PER_ORIGIN`] labels,
 /// which bounds the size.
 #[derive(Debug, Default)]
-pub(crate) struct Earlier {
+pub(crate) struct PreviousRunValues {
     /// The latest wallclock under each label, which our next value must exceed.
     wallclocks: BTreeMap<(Kind, u16), u64>,
     /// The labels under which peers reject our current value.
@@ -29,7 +29,7 @@ pub(crate) struct Earlier {
     last_republished: Option<Now>,
 }
 
-impl Earlier {
+impl PreviousRunValues {
     /// Records a value with our identity. `current` is what this run has published under the same label. Returns
     /// whether the value is from an earlier run, and this run has not used its label yet.
     pub(crate) fn note(&mut self, now: Now, value: &CrdsValue, current: Option<&CrdsValue>) -> bool {
@@ -76,7 +76,7 @@ impl Earlier {
     }
 
     /// Removes and returns the labels whose values we must republish now.
-    pub(crate) fn take_outranked(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
+    pub(crate) fn take_superseded(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
         let is_too_soon = self
             .last_republished
             .is_some_and(|at| now.since(at) < REPUBLISH_INTERVAL);
@@ -88,7 +88,7 @@ impl Earlier {
     }
 }
 
-/// The maximum of [`Earlier::held_bytes`], because [`crate::check()`] rejects any other label.
+/// The maximum of [`PreviousRunValues::held_bytes`], because [`crate::check()`] rejects any other label.
 pub(crate) const EARLIER_BYTES_MAX: usize =
     held_by::<(Kind, u16), u64>(VALUES_PER_ORIGIN) + held_by::<(Kind, u16), ()>(VALUES_PER_ORIGIN);
 

@@ -21,7 +21,7 @@ use crate::{
         value::{CrdsData, CrdsValue, Kind, Label, VALUE_BYTES_MAX},
     },
 };
-use earlier::Earlier;
+use earlier::PreviousRunValues;
 use slots::OwnSlots;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, sync::Arc};
@@ -54,7 +54,7 @@ pub(crate) struct Publisher {
     next_duplicate: u16,
     /// The wallclock and index of the newest chunk from an earlier run.
     earlier_duplicate: Option<(u64, u16)>,
-    earlier: Earlier,
+    earlier: PreviousRunValues,
     /// Whether our vote port is also advertised for votes that validators send straight to each other.
     advertises_direct_votes: bool,
 }
@@ -75,7 +75,7 @@ impl Publisher {
             duplicates: vec![None; usize::from(DUPLICATE_INDEXES)],
             next_duplicate: 0,
             earlier_duplicate: None,
-            earlier: Earlier::default(),
+            earlier: PreviousRunValues::default(),
         }
     }
 
@@ -248,7 +248,7 @@ impl Publisher {
 
     /// The kind and index of each value that we must sign again, because one from an earlier run outranks it.
     pub(crate) fn republish_due(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
-        self.earlier.take_outranked(now)
+        self.earlier.take_superseded(now)
     }
 
     /// The label under which `data` will be stored.

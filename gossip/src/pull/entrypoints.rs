@@ -7,7 +7,7 @@
 //! reconnect its halves after a partition.
 
 use crate::config::{GossipConfig, KnownPeer};
-use crate::{health::Trouble, table::Table, wire::contact::ContactInfo};
+use crate::{health::HealthWarning, table::Table, wire::contact::ContactInfo};
 use std::{net::SocketAddr, time::Duration};
 use sundog_types::{Now, Pubkey};
 
@@ -233,12 +233,12 @@ impl Entrypoints {
 
     /// The warning for the operator, if no entrypoint has responded for a while.
     #[must_use]
-    pub fn trouble(&self, now: Now) -> Option<Trouble> {
+    pub fn warning(&self, now: Now) -> Option<HealthWarning> {
         let silent = self.silent_for(now)?;
         if silent < WARN_AFTER {
             return None;
         }
-        Some(Trouble::EntrypointsSilent {
+        Some(HealthWarning::EntrypointsSilent {
             entrypoints: self.len(),
             silent,
             known: self.known_len(),
@@ -388,7 +388,7 @@ mod tests {
         let (met, value) = contact(5, 1);
         node.known[1].identity = met.from;
         node.note_contact(&met);
-        table.offer(START, value);
+        table.insert(START, value);
         let asked = [0, 1, 2].map(|turn| node.due(START.after(RETRY_MAX * turn), false, &table));
         assert_eq!(asked, [[at(10)], [at(12)], [at(10)]]);
         assert_eq!(
@@ -408,7 +408,7 @@ mod tests {
         let mut table = Table::new(ME, Limits::default());
         let mut one = entrypoints(&[1], &[]);
         let (info, value) = contact(5, 1);
-        table.offer(START, value);
+        table.insert(START, value);
         assert!(one.note_contact(&info) && one.has_node(&info.from));
         one.forget_silent(START, &table);
         assert!(one.due(START, false, &table).is_empty(), "it answered");
@@ -417,7 +417,7 @@ mod tests {
         assert_eq!(one.due(later, false, &table), [at(1)], "it has gone silent");
 
         one.note_contact(&info);
-        table.offer(later, contact(5, 2).1);
+        table.insert(later, contact(5, 2).1);
         one.forget_silent(later, &table);
         assert_eq!(
             one.due(later.after(RETRY_MAX), false, &table),

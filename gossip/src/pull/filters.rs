@@ -107,10 +107,10 @@ mod tests {
     fn table(values: u32) -> Table {
         let mut table = Table::new(Pubkey::default(), Limits::default());
         for number in 0..values {
-            table.offer(START, value(number / 10, (Kind::Vote, number % 10), 1));
+            table.insert(START, value(number / 10, (Kind::Vote, number % 10), 1));
         }
         for number in 0..50 {
-            table.offer(START, value(number, (Kind::Vote, 3), 2));
+            table.insert(START, value(number, (Kind::Vote, 3), 2));
             table.refuse(START, *value(number, (Kind::Vote, 20), 1).hash());
         }
         table

@@ -16,7 +16,7 @@ use crate::config::GossipConfig;
 use crate::{cluster_info::ClusterInfo, context::Context, ping::Pings, push::active::stake_bucket, wire::Protocol};
 use budget::{Budget, SCAN_RATE, response_rate};
 use filters::{AGAVE_ITEMS_MIN, FilterSize};
-use pace::{PullPace, are_pushes_arriving};
+use pace::{PullSchedule, are_pushes_arriving};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use std::{net::SocketAddr, time::Duration};
@@ -24,7 +24,7 @@ use sundog_types::peer::{Peer, Version};
 use sundog_types::{Now, Pubkey};
 
 pub use budget::Caller;
-pub use response::{Answer, Request};
+pub use response::{PullResponse, Request};
 pub(crate) use response::{check_caller, should_insert_caller};
 
 /// A peer that has been silent for longer is probably offline.
@@ -36,7 +36,7 @@ pub struct Pull {
     our_version: Version,
     /// Filters are sized for at least this many hashes.
     filter_items_min: usize,
-    pub(crate) pace: PullPace,
+    pub(crate) pace: PullSchedule,
     /// Limits the bytes that we send in responses.
     response_budget: Budget,
     /// Limits the values that we test against callers' filters.
@@ -50,7 +50,7 @@ impl Pull {
         Self {
             our_version: config.contact.version,
             filter_items_min: config.pull_items_min,
-            pace: PullPace::new(config, now),
+            pace: PullSchedule::new(config, now),
             response_budget: Budget::new(response_rate(0)),
             scan_budget: Budget::new(SCAN_RATE),
         }

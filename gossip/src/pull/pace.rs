@@ -17,7 +17,7 @@ const SILENT_AFTER: Duration = Duration::from_secs(1);
 const OFFLINE_AFTER: Duration = Duration::from_secs(10);
 
 /// Sets the rate of pulls from peers.
-pub(crate) struct PullPace {
+pub(crate) struct PullSchedule {
     interval: Duration,
     /// The shorter interval of our first few seconds, when nearly every value is missing.
     joining_interval: Duration,
@@ -28,7 +28,7 @@ pub(crate) struct PullPace {
     last_useful: Now,
 }
 
-impl PullPace {
+impl PullSchedule {
     pub(super) const fn new(config: &GossipConfig, now: Now) -> Self {
         Self {
             interval: config.pull_every,
@@ -96,7 +96,7 @@ mod tests {
         START.after(Duration::from_secs(second))
     }
 
-    fn pulls(pace: &mut PullPace, seconds: Range<u64>, are_pushes_arriving: bool) -> usize {
+    fn pulls(pace: &mut PullSchedule, seconds: Range<u64>, are_pushes_arriving: bool) -> usize {
         let rounds =
             (seconds.start * 10..seconds.end * 10).map(|round| START.after(Duration::from_millis(100 * round)));
         rounds
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn pulls_are_rare_only_while_they_bring_nothing_and_pushes_arrive() {
-        let mut pace = PullPace::new(&config(1), START);
+        let mut pace = PullSchedule::new(&config(1), START);
         assert_eq!(pulls(&mut pace, 0..5, true), 25);
         assert_eq!(pulls(&mut pace, 5..8, true), 6);
         assert_eq!(pulls(&mut pace, 8..28, true), 5);

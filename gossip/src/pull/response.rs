@@ -52,7 +52,7 @@ pub struct Request<'a> {
 
 /// The contents of a pull response.
 #[derive(Debug, Default)]
-pub struct Answer {
+pub struct PullResponse {
     /// The encoded values, with contact infos first.
     pub values: Vec<Bytes>,
     /// How many values were left out, because the response budget ran out or the response was full.
@@ -90,7 +90,7 @@ impl Pull {
     }
 
     /// Selects the values of a response, and charges them to the caller's budgets.
-    pub fn answer(&mut self, now: Now, request: &Request<'_>, table: &Table, rng: &mut ChaCha8Rng) -> Answer {
+    pub fn answer(&mut self, now: Now, request: &Request<'_>, table: &Table, rng: &mut ChaCha8Rng) -> PullResponse {
         let (mut missing, over_scan) = self.find_missing(now, request, table, rng);
 
         // Contact infos go first, because the caller drops the values of origins that it does not know.
@@ -127,7 +127,7 @@ impl Pull {
             .flatten()
             .map(|index| missing[index].bytes().clone())
             .collect();
-        Answer {
+        PullResponse {
             over_budget: missing.len() - values.len(),
             values,
             over_scan,

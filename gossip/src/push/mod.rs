@@ -53,7 +53,7 @@ pub struct Push {
 
 /// A batch of encoded values, and every address that gets exactly this batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Parcel {
+pub struct PushBatch {
     pub to: Vec<SocketAddr>,
     pub values: Vec<Bytes>,
 }
@@ -119,8 +119,8 @@ impl Push {
     pub(crate) fn flush(&mut self, cx: &mut Context, cluster: &mut ClusterInfo, pings: &Pings) {
         cluster.clear_push_deadline();
         if !self.is_done(cluster.table()) {
-            for parcel in self.collect(&View::new(cx.now, cluster, pings)) {
-                send_parcel(cx, &cluster.id(), &parcel);
+            for batch in self.collect(&View::new(cx.now, cluster, pings)) {
+                send_batch(cx, &cluster.id(), &batch);
             }
         }
     }
@@ -138,7 +138,7 @@ impl Push {
 
     /// Advances the cursor by up to `VALUES_PER_ROUND` values, and chooses their receivers. Agave:
     /// `new_push_messages`.
-    pub fn collect(&mut self, view: &View<'_>) -> Vec<Parcel> {
+    pub fn collect(&mut self, view: &View<'_>) -> Vec<PushBatch> {
         let mut new_values = view.table.since(self.cursor);
         let mut values = Vec::new();
         let mut routes = Vec::new();
@@ -168,7 +168,7 @@ impl Push {
             Some((first_unsent, _)) => first_unsent,
             None => view.table.next_order(),
         };
-        group_into_parcels(routes, &values)
+        group_into_batches(routes, &values)
     }
 
     /// Adds a peer to the active set if there is room, so that a small cluster need not wait for a rotation.
@@ -181,11 +181,11 @@ impl Push {
 
         // The peer drops our other values until it has our contact info.
         if has_moved && let Some(ours) = cluster.my_contact_info() {
-            let parcel = Parcel {
+            let batch = PushBatch {
                 to: vec![address],
                 values: vec![ours.bytes().clone()],
             };
-            send_parcel(cx, &cluster.id(), &parcel);
+            send_batch(cx, &cluster.id(), &batch);
         }
     }
 
@@ -245,32 +245,30 @@ pub(crate) const PUSH_BYTES_MAX: usize =
     active::ACTIVE_BYTES_MAX + received::RECEIVED_BYTES_MAX + received::PRUNE_QUEUE_BYTES_MAX;
 
 /// Groups the receivers that get the same values, so that their datagrams are packed only once.
-fn group_into_parcels(mut routes: Vec<Route>, values: &[&Bytes]) -> Vec<Parcel> {
-    // A batch is everything that goes to one receiver.
+fn group_into_batches(mut routes: Vec<Route>, values: &[&Bytes]) -> Vec<PushBatch> {
+    // Split the routes by receiver.
     routes.sort_unstable();
-    let mut batches: Vec<&[Route]> = routes.chunk_by(|a, b| a.to == b.to).collect();
-    batches.sort_by(|a, b| value_indexes(a).cmp(value_indexes(b)));
+    let mut by_receiver: Vec<&[Route]> = routes.chunk_by(|a, b| a.to == b.to).collect();
+    by_receiver.sort_by(|a, b| value_indexes(a).cmp(value_indexes(b)));
 
-    let mut parcels = Vec::new();
-    for equal_batches in batches.chunk_by(|a, b| value_indexes(a).eq(value_indexes(b))) {
-        let to = equal_batches.iter().map(|batch| batch[0].to).collect();
-        let values = value_indexes(equal_batches[0])
-            .map(|index| values[index].clone())
-            .collect();
-        parcels.push(Parcel { to, values });
+    let mut batches = Vec::new();
+    for receivers in by_receiver.chunk_by(|a, b| value_indexes(a).eq(value_indexes(b))) {
+        let to = receivers.iter().map(|routes| routes[0].to).collect();
+        let values = value_indexes(receivers[0]).map(|index| values[index].clone()).collect();
+        batches.push(PushBatch { to, values });
     }
-    parcels
+    batches
 }
 
-fn value_indexes(batch: &[Route]) -> impl Iterator<Item = usize> {
-    batch.iter().map(|route| route.value_index)
+fn value_indexes(routes: &[Route]) -> impl Iterator<Item = usize> {
+    routes.iter().map(|route| route.value_index)
 }
 
-fn send_parcel(cx: &mut Context, our_id: &Pubkey, parcel: &Parcel) {
-    cx.metrics.pushed_out += (parcel.to.len() * parcel.values.len()) as u64;
+fn send_batch(cx: &mut Context, our_id: &Pubkey, batch: &PushBatch) {
+    cx.metrics.pushed_out += (batch.to.len() * batch.values.len()) as u64;
 
-    let datagrams = pack(Carrier::Push, our_id, &parcel.values);
-    for address in &parcel.to {
+    let datagrams = pack(Carrier::Push, our_id, &batch.values);
+    for address in &batch.to {
         for datagram in &datagrams {
             cx.send(*address, datagram.clone());
         }
@@ -343,7 +341,7 @@ mod tests {
         let gate = StakeGate::new(Stakes::default());
         let mut push = Push::new(FANOUT);
         for number in 1..=40 {
-            table.offer(NOW, contact(number));
+            table.insert(NOW, contact(number));
             push.active_set.add_peer(signer(number).identity(), address(number));
         }
         for number in 1..=5 {
@@ -356,10 +354,10 @@ mod tests {
                     break 'fill;
                 }
                 left -= 1;
-                table.offer(NOW, slots(number, index, NOW.unix_ms));
+                table.insert(NOW, slots(number, index, NOW.unix_ms));
             }
         }
-        table.offer(NOW, slots(39, 0, NOW.unix_ms - 15_001));
+        table.insert(NOW, slots(39, 0, NOW.unix_ms - 15_001));
         let held = table.len();
         let view = View {
             now: NOW,
@@ -370,14 +368,14 @@ mod tests {
         };
         let mut pushed = Vec::new();
         while !push.is_done(&table) {
-            let parcels = push.collect(&view);
-            let mut values: Vec<&Bytes> = parcels.iter().flat_map(|parcel| &parcel.values).collect();
+            let batches = push.collect(&view);
+            let mut values: Vec<&Bytes> = batches.iter().flat_map(|batch| &batch.values).collect();
             values.sort();
             values.dedup();
             pushed.push(values.len());
-            for parcel in &parcels {
+            for batch in &batches {
                 assert!(
-                    parcel
+                    batch
                         .to
                         .iter()
                         .all(|to| (1..=5).map(address).any(|verified| verified == *to)),

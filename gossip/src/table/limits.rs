@@ -1,6 +1,6 @@
 //! How much the table holds, and how much memory that takes.
 
-use super::{Filed, History, KindAndIndex, Origin};
+use super::{History, KindAndIndex, Origin, VersionedCrdsValue};
 use crate::wire::value::CrdsValue;
 use std::time::Duration;
 use sundog_types::{
@@ -81,7 +81,7 @@ pub(super) const fn maps_bytes(origins: usize, values: usize) -> usize {
     2 * origins * size_of::<(Pubkey, Origin, [usize; 3])>()
         + held_by::<Pubkey, ()>(origins)
         + held_by::<(u64, Pubkey), ()>(origins)
-        + held_by::<KindAndIndex, Filed>(values + 5 * origins)
+        + held_by::<KindAndIndex, VersionedCrdsValue>(values + 5 * origins)
         + History::held_bytes_at(values)
         + held_by::<(u64, u64), CrdsValue>(values)
 }

@@ -25,7 +25,7 @@ pub use limits::{BYTES_MAX, Limits, ORIGINS_MAX, UNSTAKED_VALUES_MAX, VALUES_PER
 #[cfg(test)]
 pub(crate) use limits::{HELD_BYTES_MAX, VALUES_MAX};
 pub(crate) use limits::{PURGED_MAX, REFUSED_MAX};
-pub use outcome::Offered;
+pub use outcome::InsertOutcome;
 pub(crate) use outcome::{FRESH_FOR, is_fresh, is_from_the_future};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -53,8 +53,7 @@ pub type Stakes = Arc<BTreeMap<Pubkey, u64>>;
 
 /// A value in the table.
 #[derive(Clone, Debug)]
-#[doc(alias = "VersionedCrdsValue")]
-pub struct Filed {
+pub struct VersionedCrdsValue {
     pub value: CrdsValue,
     /// When it was inserted.
     pub received: Now,
@@ -79,7 +78,7 @@ type KindAndIndex = (Kind, u16);
 /// A node that has values in the table.
 #[derive(Clone, Debug)]
 struct Origin {
-    values: BTreeMap<KindAndIndex, Filed>,
+    values: BTreeMap<KindAndIndex, VersionedCrdsValue>,
     /// When we last had evidence that the node is alive.
     seen: Now,
 }
@@ -137,15 +136,15 @@ impl Table {
     }
 
     /// Compares a value with the current one under its label, without inserting it. This ignores the limits, so it
-    /// never returns [`Offered::Full`].
+    /// never returns [`InsertOutcome::Full`].
     #[must_use]
-    pub fn compare(&self, now: Now, value: &CrdsValue) -> Offered {
-        Offered::compare(now, value, self.get(&value.label()).map(|stored| &stored.value))
+    pub fn compare(&self, now: Now, value: &CrdsValue) -> InsertOutcome {
+        InsertOutcome::compare(now, value, self.get(&value.label()).map(|stored| &stored.value))
     }
 
     /// Inserts a value if it is newer than the current one under its label. To make room, it evicts only origins with
     /// less stake than the value's.
-    pub fn offer(&mut self, now: Now, value: CrdsValue) -> Offered {
+    pub fn insert(&mut self, now: Now, value: CrdsValue) -> InsertOutcome {
         let Label {
             origin: node,
             kind,
@@ -153,8 +152,8 @@ impl Table {
         } = value.label();
         let known = self.origins.get(&node);
         let old = known.and_then(|origin| origin.values.get(&(kind, index)));
-        let outcome = Offered::compare(now, &value, old.map(|stored| &stored.value));
-        if !outcome.is_taken() {
+        let outcome = InsertOutcome::compare(now, &value, old.map(|stored| &stored.value));
+        if !outcome.is_inserted() {
             return outcome;
         }
 
@@ -167,10 +166,10 @@ impl Table {
             bytes: bytes.saturating_sub(old.map_or(0, |stored| stored.bytes)),
         };
         if is_new_label && self.is_at_unstaked_limit(&node) {
-            return Offered::Full;
+            return InsertOutcome::Full;
         }
         if !self.make_room(now, &node, need) {
-            return Offered::Full;
+            return InsertOutcome::Full;
         }
 
         let order = self.history.push(value.clone());
@@ -192,7 +191,7 @@ impl Table {
             origin.seen = now;
         }
 
-        let stored = Filed {
+        let stored = VersionedCrdsValue {
             value,
             received: now,
             order,
@@ -216,7 +215,7 @@ impl Table {
     }
 
     /// Removes a value from the other indexes after it has left `origins`, and remembers its hash as purged.
-    fn forget_value(&mut self, now: Now, stored: &Filed) {
+    fn forget_value(&mut self, now: Now, stored: &VersionedCrdsValue) {
         let hash = stored.value.hash();
         self.history.remove(stored.order);
         self.prefixes.remove(&(hash_prefix(hash), stored.order));
@@ -275,7 +274,7 @@ impl Table {
     }
 
     /// The values of one node, by kind and index.
-    pub fn values_of(&self, node: &Pubkey) -> impl Iterator<Item = (Label, &Filed)> {
+    pub fn values_of(&self, node: &Pubkey) -> impl Iterator<Item = (Label, &VersionedCrdsValue)> {
         let values = self
             .origins
             .get(node)
@@ -299,7 +298,7 @@ impl Table {
     /// How long the values of a silent node are kept. Ours never expire, and until the stakes are known, every node
     /// counts as staked.
     #[must_use]
-    pub fn lasts(&self, node: &Pubkey) -> Duration {
+    pub fn timeout_for(&self, node: &Pubkey) -> Duration {
         if *node == self.me {
             Duration::MAX
         } else if self.is_unstaked(node) {
@@ -313,7 +312,7 @@ impl Table {
     pub fn expire(&mut self, now: Now) -> usize {
         let mut expired = Vec::new();
         for (node, origin) in &self.origins {
-            let timeout = self.lasts(node);
+            let timeout = self.timeout_for(node);
             if now.since(origin.seen) < timeout {
                 continue;
             }
@@ -374,7 +373,7 @@ impl Table {
         Some(self.contact_entry(node)?.received)
     }
 
-    fn contact_entry(&self, node: &Pubkey) -> Option<&Filed> {
+    fn contact_entry(&self, node: &Pubkey) -> Option<&VersionedCrdsValue> {
         self.get(&Label {
             origin: *node,
             kind: Kind::ContactInfo,
@@ -424,7 +423,7 @@ impl Table {
 
     /// The value with this label.
     #[must_use]
-    pub fn get(&self, label: &Label) -> Option<&Filed> {
+    pub fn get(&self, label: &Label) -> Option<&VersionedCrdsValue> {
         self.origins.get(&label.origin)?.values.get(&(label.kind, label.index))
     }
 

@@ -1,4 +1,4 @@
-//! What happens to a value that is offered to the table.
+//! What happens to a value on its way into the table.
 
 use crate::{
     drops::DropReason,
@@ -27,9 +27,9 @@ pub(crate) const fn is_from_the_future(now: Now, wallclock: u64) -> bool {
     wallclock > now.unix_ms.saturating_add(FUTURE_MS)
 }
 
-/// What happened to an offered value.
+/// The result of inserting a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Offered {
+pub enum InsertOutcome {
     /// Inserted as the first value with its label.
     New,
     /// Inserted over an older value, whose hash stays in our pull filters for a while.
@@ -49,7 +49,7 @@ pub enum Offered {
     Retired,
 }
 
-impl Offered {
+impl InsertOutcome {
     /// What happens to `new` if `kept` is the value under its label.
     pub(super) fn compare(now: Now, new: &CrdsValue, kept: Option<&CrdsValue>) -> Self {
         if matches!(new.data(), CrdsData::Retired(_)) {
@@ -68,7 +68,7 @@ impl Offered {
     ///
     /// # Errors
     /// Why it is not, for the counters.
-    pub const fn taken(self) -> Result<(), DropReason> {
+    pub const fn into_result(self) -> Result<(), DropReason> {
         match self {
             Self::New | Self::Newer => Ok(()),
             Self::Duplicate => Err(DropReason::Duplicate),
@@ -80,12 +80,12 @@ impl Offered {
 
     /// Whether the value is in the table now.
     #[must_use]
-    pub const fn is_taken(self) -> bool {
-        self.taken().is_ok()
+    pub const fn is_inserted(self) -> bool {
+        self.into_result().is_ok()
     }
 }
 
-/// Of two values with the same label, the one with the greater rank is newer. [`Offered::Stale`] gives the rules.
+/// Of two values with the same label, the one with the greater rank is newer. [`InsertOutcome::Stale`] gives the rules.
 fn rank(now: Now, value: &CrdsValue) -> (u64, bool, u64, &[u8]) {
     let outset = value.contact().map_or(0, |contact| contact.outset);
     let wallclock = value.wallclock();

@@ -138,7 +138,7 @@ proptest! {
             let newer = model.get(&label).is_none_or(|(old, _)| {
                 (old.wallclock(), old.hash()) < (value.wallclock(), value.hash())
             });
-            prop_assert_eq!(table.offer(now, value.clone()).is_taken(), newer);
+            prop_assert_eq!(table.insert(now, value.clone()).is_inserted(), newer);
             if newer {
                 seen.entry(label.origin).or_insert(now);
                 if label.kind == Kind::ContactInfo {
@@ -191,13 +191,13 @@ proptest! {
         table.set_stakes(stakes(&staked));
         let mut before = Vec::new();
         for (wallclock, (number, kind)) in (1..).zip(steps) {
-            let outcome = table.offer(START, value(number, kinds[kind as usize], wallclock));
+            let outcome = table.insert(START, value(number, kinds[kind as usize], wallclock));
             let own: usize = table.values_of(&node(0)).map(|(_, stored)| stored.value.held_bytes()).sum();
             prop_assert!(table.bytes - own <= bytes && table.len() <= 9 + 4 && table.origins.len() <= 5);
             let gone = |node: &Pubkey| !table.origins.contains_key(node);
             let stake = table.stake(&node(number));
             prop_assert!(before.iter().filter(|node| gone(node)).all(|node| table.stake(node) < stake));
-            if outcome == Offered::Full {
+            if outcome == InsertOutcome::Full {
                 prop_assert!(number != 0 && table.by_stake.first().is_none_or(|(least, _)| *least >= stake));
             }
             before = table.origins().copied().collect();
@@ -213,9 +213,9 @@ fn a_full_table_is_within_the_stated_memory_bound() {
     let per_node = number_of(VALUES_MAX / ORIGINS_MAX);
     for number in 1..=number_of(ORIGINS_MAX) + 100 {
         for index in 0..per_node {
-            let outcome = table.offer(START, value(number, (Kind::EpochSlots, index), 1));
+            let outcome = table.insert(START, value(number, (Kind::EpochSlots, index), 1));
             assert_eq!(
-                outcome == Offered::Full,
+                outcome == InsertOutcome::Full,
                 number > number_of(ORIGINS_MAX),
                 "node {number}"
             );
@@ -223,8 +223,8 @@ fn a_full_table_is_within_the_stated_memory_bound() {
     }
     for index in 0..255 {
         assert_eq!(
-            table.offer(START, value(0, (Kind::EpochSlots, index), 1)),
-            Offered::New,
+            table.insert(START, value(0, (Kind::EpochSlots, index), 1)),
+            InsertOutcome::New,
             "our own always fit"
         );
     }
@@ -236,8 +236,8 @@ fn a_full_table_is_within_the_stated_memory_bound() {
     for number in 1..=number_of(ORIGINS_MAX) / 2 {
         for index in 0..per_node {
             assert_eq!(
-                table.offer(START, value(number, (Kind::EpochSlots, index), 2)),
-                Offered::Newer
+                table.insert(START, value(number, (Kind::EpochSlots, index), 2)),
+                InsertOutcome::Newer
             );
         }
     }
@@ -279,8 +279,8 @@ fn values_crafted_to_be_large_in_memory_hit_the_byte_limit() {
     );
     let taken = (0..100).filter(|number| {
         table
-            .offer(START, large(number % 50 + 1, (number / 50) as u8))
-            .is_taken()
+            .insert(START, large(number % 50 + 1, (number / 50) as u8))
+            .is_inserted()
     });
     let taken = taken.count();
     assert!((60..80).contains(&taken), "{taken}");
@@ -295,21 +295,21 @@ fn values_crafted_to_be_large_in_memory_hit_the_byte_limit() {
     );
     for number in 1..=5 {
         assert_eq!(
-            table.offer(START, self::value(number, (Kind::Vote, 0), 0)),
-            Offered::New
+            table.insert(START, self::value(number, (Kind::Vote, 0), 0)),
+            InsertOutcome::New
         );
     }
-    assert_eq!(table.offer(START, large(1, 0)), Offered::Full);
+    assert_eq!(table.insert(START, large(1, 0)), InsertOutcome::Full);
     table.set_stakes(stakes(&[(1, 9), (2, 9)]));
     assert_eq!(
-        table.offer(START, large(1, 0)),
-        Offered::Full,
+        table.insert(START, large(1, 0)),
+        InsertOutcome::Full,
         "an origin with equal stake is not evicted"
     );
     assert_eq!(table.origins().count(), 2, "the unstaked origins were evicted anyway");
     assert_eq!(
-        table.offer(START, self::value(1, (Kind::Vote, 0), 0)),
-        Offered::Duplicate
+        table.insert(START, self::value(1, (Kind::Vote, 0), 0)),
+        InsertOutcome::Duplicate
     );
 }
 
@@ -324,8 +324,8 @@ fn silent_origins_expire_by_stake_and_our_values_never_do() {
         let mut table = Table::new(node(0), limits);
         table.set_stakes(stakes(stake));
         for number in 0..3 {
-            table.offer(START, value(number, CONTACT, 1));
-            table.offer(START, value(number, (Kind::Vote, 0), 1));
+            table.insert(START, value(number, CONTACT, 1));
+            table.insert(START, value(number, (Kind::Vote, 0), 1));
         }
         table
     };
@@ -346,7 +346,7 @@ fn silent_origins_expire_by_stake_and_our_values_never_do() {
         ..Limits::default()
     };
     assert_eq!(
-        Table::new(node(0), limits).lasts(&node(1)),
+        Table::new(node(0), limits).timeout_for(&node(1)),
         UNSTAKED_TIMEOUT,
         "a short epoch does not shorten the timeout"
     );
@@ -358,11 +358,11 @@ fn a_new_contact_info_keeps_its_origins_other_values_alive_but_a_vote_does_not()
     let mut table = Table::new(node(0), Limits::default());
     table.set_stakes(stakes(&[(9, 1)]));
     for kind in [CONTACT, (Kind::Vote, 0), (Kind::LowestSlot, 0)] {
-        table.offer(START, value(1, kind, 1));
+        table.insert(START, value(1, kind, 1));
     }
-    table.offer(seconds(10), value(1, CONTACT, 2));
+    table.insert(seconds(10), value(1, CONTACT, 2));
     assert_eq!(table.expire(seconds(24)), 0);
-    table.offer(seconds(24), value(1, (Kind::Vote, 1), 2));
+    table.insert(seconds(24), value(1, (Kind::Vote, 1), 2));
     assert_eq!(table.expire(seconds(25)), 3, "contact info, old vote and lowest slot");
     assert!(table.contact(&node(1)).is_none());
     assert_eq!(table.expire(seconds(39)), 1, "the later vote");
@@ -373,8 +373,8 @@ fn a_new_contact_info_keeps_its_origins_other_values_alive_but_a_vote_does_not()
 fn purged_hashes_are_kept_longer_than_refused_ones() {
     let seconds = |count| START.after(Duration::from_secs(count));
     let mut table = Table::new(node(0), Limits::default());
-    table.offer(START, value(1, CONTACT, 1));
-    table.offer(START, value(1, CONTACT, 2));
+    table.insert(START, value(1, CONTACT, 1));
+    table.insert(START, value(1, CONTACT, 2));
     table.refuse(START, Hash::default());
     let mut lengths = Vec::new();
     for second in [0, 20, 21, 75, 76] {
@@ -396,12 +396,21 @@ fn retired_kinds_are_not_kept_and_each_refusal_has_its_reason() {
     };
     let value = CrdsValue::sign(CrdsData::Retired(retired), &Unsigned(from));
     assert_eq!(
-        Table::new(node(0), Limits::default()).offer(START, value),
-        Offered::Retired
+        Table::new(node(0), Limits::default()).insert(START, value),
+        InsertOutcome::Retired
     );
-    let reasons = [Offered::Duplicate, Offered::Stale, Offered::Full, Offered::Retired].map(Offered::taken);
+    let reasons = [
+        InsertOutcome::Duplicate,
+        InsertOutcome::Stale,
+        InsertOutcome::Full,
+        InsertOutcome::Retired,
+    ]
+    .map(InsertOutcome::into_result);
     assert!(reasons.iter().all(Result::is_err));
-    assert_eq!((Offered::New.taken(), Offered::Newer.taken()), (Ok(()), Ok(())));
+    assert_eq!(
+        (InsertOutcome::New.into_result(), InsertOutcome::Newer.into_result()),
+        (Ok(()), Ok(()))
+    );
 }
 
 #[test]
@@ -419,8 +428,8 @@ fn a_missed_index_update_violates_an_invariant() {
         for origin in 0..3 {
             assert!(
                 table
-                    .offer(START, value(origin, (Kind::ContactInfo, 0), START.unix_ms))
-                    .is_taken()
+                    .insert(START, value(origin, (Kind::ContactInfo, 0), START.unix_ms))
+                    .is_inserted()
             );
             table.check_invariants();
         }

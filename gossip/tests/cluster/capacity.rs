@@ -10,7 +10,7 @@ use sundog_gossip::{
     pull::filters::{self, FilterSize},
     pull::{Caller, Pull, Request},
     push::StakeGate,
-    table::{Limits, Offered, Stakes, Table},
+    table::{InsertOutcome, Limits, Stakes, Table},
     wire::{CrdsFilter, Protocol, contact::ContactInfo, kinds::LowestSlot},
 };
 use sundog_types::{
@@ -58,16 +58,16 @@ fn a_full_table_evicts_the_node_with_least_stake_for_one_with_more() {
     let mut table = Table::new(identity(0).identity(), limits(4, 100));
     table.set_stakes(staked(&[(1, 10), (2, 30), (3, 20), (5, 15), (6, 10)]));
     for number in 0..4 {
-        assert_eq!(table.offer(START, contact(number)), Offered::New);
+        assert_eq!(table.insert(START, contact(number)), InsertOutcome::New);
     }
-    assert_eq!(table.offer(START, lowest(1)), Offered::New);
-    assert_eq!(table.offer(START, contact(4)), Offered::Full, "no stake");
+    assert_eq!(table.insert(START, lowest(1)), InsertOutcome::New);
+    assert_eq!(table.insert(START, contact(4)), InsertOutcome::Full, "no stake");
     assert_eq!(
-        table.offer(START, contact(6)),
-        Offered::Full,
+        table.insert(START, contact(6)),
+        InsertOutcome::Full,
         "no more stake than the least"
     );
-    assert_eq!(table.offer(START, contact(5)), Offered::New);
+    assert_eq!(table.insert(START, contact(5)), InsertOutcome::New);
     let mut left: Vec<Pubkey> = [0, 2, 3, 5].map(|n| identity(n).identity()).to_vec();
     left.sort();
     assert_eq!(table.origins().copied().collect::<Vec<_>>(), left);
@@ -79,25 +79,29 @@ fn a_table_full_of_values_makes_room_by_the_same_rule() {
     let mut table = Table::new(identity(0).identity(), limits(100, 3));
     table.set_stakes(staked(&[(1, 10), (2, 20)]));
     for value in [contact(1), lowest(1), contact(2)] {
-        assert_eq!(table.offer(START, value), Offered::New);
+        assert_eq!(table.insert(START, value), InsertOutcome::New);
     }
-    assert_eq!(table.offer(START, contact(3)), Offered::Full);
+    assert_eq!(table.insert(START, contact(3)), InsertOutcome::Full);
     assert_eq!(
-        table.offer(START, lowest(2)),
-        Offered::New,
+        table.insert(START, lowest(2)),
+        InsertOutcome::New,
         "evicts node 1 with both its values"
     );
     assert_eq!(table.len(), 2);
-    assert_eq!(table.offer(START, contact(0)), Offered::New);
-    assert_eq!(table.offer(START, lowest(0)), Offered::New, "our own values always fit");
+    assert_eq!(table.insert(START, contact(0)), InsertOutcome::New);
+    assert_eq!(
+        table.insert(START, lowest(0)),
+        InsertOutcome::New,
+        "our own values always fit"
+    );
 }
 
 #[test]
 fn what_left_the_table_stays_in_the_filters_for_a_while() {
     let mut table = Table::new(identity(0).identity(), limits(1, 10));
     table.set_stakes(staked(&[(2, 20)]));
-    table.offer(START, contact(1));
-    table.offer(START, contact(2));
+    table.insert(START, contact(1));
+    table.insert(START, contact(2));
     assert_eq!((table.len(), table.hashes_len()), (1, 2));
     table.expire(START.after(Duration::from_secs(80)));
     assert_eq!(table.hashes_len(), 1);
@@ -149,7 +153,7 @@ fn the_waiting_room_forgets_the_oldest() {
 fn answers_to_pulls_keep_within_the_budget() {
     let mut table = Table::new(identity(0).identity(), Limits::default());
     for number in 1..200 {
-        table.offer(START, contact(number));
+        table.insert(START, contact(number));
     }
     let mut rng = rand_chacha::rand_core::SeedableRng::from_seed([1; 32]);
     let empty = Table::new(Pubkey::default(), Limits::default());
@@ -204,7 +208,7 @@ impl Looks {
     fn new() -> Self {
         let mut table = Table::new(identity(0).identity(), Limits::default());
         for number in 1..=3_000 {
-            table.offer(START, contact(number));
+            table.insert(START, contact(number));
         }
         Self {
             table,
@@ -285,7 +289,7 @@ fn a_filter_of_many_keys_is_tried_against_fewer_values() {
 fn filters_cover_every_hash_of_a_large_table_in_their_partitions() {
     let mut table = Table::new(identity(0).identity(), Limits::default());
     for number in 1..3_000 {
-        table.offer(START, contact(number));
+        table.insert(START, contact(number));
     }
     let mut rng = rand_chacha::rand_core::SeedableRng::from_seed([1; 32]);
     let filters = filters::build(&table, SIZE, &mut rng);
@@ -320,13 +324,17 @@ fn a_later_start_beats_a_later_wallclock_and_ties_go_to_the_larger_hash() {
         CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
     };
     let mut table = Table::new(identity(0).identity(), Limits::default());
-    assert_eq!(table.offer(START, at(5, 5, None)), Offered::New);
-    assert_eq!(table.offer(START, at(5, 5, None)), Offered::Duplicate);
-    assert_eq!(table.offer(START, at(5, 4, None)), Offered::Stale);
-    assert_eq!(table.offer(START, at(4, 9, None)), Offered::Stale);
-    assert_eq!(table.offer(START, at(6, 1, None)), Offered::Newer);
+    assert_eq!(table.insert(START, at(5, 5, None)), InsertOutcome::New);
+    assert_eq!(table.insert(START, at(5, 5, None)), InsertOutcome::Duplicate);
+    assert_eq!(table.insert(START, at(5, 4, None)), InsertOutcome::Stale);
+    assert_eq!(table.insert(START, at(4, 9, None)), InsertOutcome::Stale);
+    assert_eq!(table.insert(START, at(6, 1, None)), InsertOutcome::Newer);
     let tie = at(6, 1, Some("10.0.0.1:9".parse().expect("an address")));
     let larger = tie.hash() > at(6, 1, None).hash();
-    let expected = if larger { Offered::Newer } else { Offered::Stale };
-    assert_eq!(table.offer(START, tie), expected);
+    let expected = if larger {
+        InsertOutcome::Newer
+    } else {
+        InsertOutcome::Stale
+    };
+    assert_eq!(table.insert(START, tie), expected);
 }

@@ -5,7 +5,7 @@ use super::{
     publish::{SOL, cluster, complete, held, told, vote},
 };
 use std::{collections::BTreeSet, time::Duration};
-use sundog_gossip::{Input, Trouble, TroubleKind, wire::value::Kind};
+use sundog_gossip::{HealthWarning, HealthWarningKind, Input, wire::value::Kind};
 use sundog_types::{Slot, sign::Sign as _};
 
 const AHEAD_MS: i64 = 600_000;
@@ -14,11 +14,11 @@ const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-fn troubles(world: &World, number: usize) -> BTreeSet<&'static str> {
+fn warnings(world: &World, number: usize) -> BTreeSet<&'static str> {
     world.nodes[number]
-        .troubles
+        .warnings
         .iter()
-        .map(|trouble| trouble.kind().name())
+        .map(|warning| warning.kind().name())
         .collect()
 }
 
@@ -46,7 +46,7 @@ fn a_node_whose_clock_was_ten_minutes_ahead_is_heard_again_within_seconds_of_its
     world.nodes[1].skew_ms = AHEAD_MS;
     speak(&mut world, 120..200);
     assert!(heard_before_ms(&world, 0, 1) > 25_000, "nobody takes what it says");
-    assert_eq!(troubles(&world, 1), BTreeSet::from(["clock"]));
+    assert_eq!(warnings(&world, 1), BTreeSet::from(["clock"]));
     world.nodes[1].skew_ms = 0;
     world.run(seconds(2));
     speak(&mut world, 200..205);
@@ -66,10 +66,10 @@ fn a_node_whose_clock_was_ten_minutes_ahead_is_heard_again_within_seconds_of_its
             held(&world, at, 1, Kind::LowestSlot),
             held(&world, 1, 1, Kind::LowestSlot)
         );
-        assert_eq!(troubles(&world, at), BTreeSet::new());
+        assert_eq!(warnings(&world, at), BTreeSet::new());
     }
-    assert_eq!(troubles(&world, 1), BTreeSet::from(["clock", "clock_set_back"]));
-    let said = world.nodes[1].troubles.last().expect("two").to_string();
+    assert_eq!(warnings(&world, 1), BTreeSet::from(["clock", "clock_set_back"]));
+    let said = world.nodes[1].warnings.last().expect("two").to_string();
     assert!(
         said.contains("set back by 59") && said.contains("republishing"),
         "{said}"
@@ -114,7 +114,7 @@ fn nodes_that_remember_what_was_said_with_the_wrong_clock_take_what_is_said_with
     assert!(told(&world, 0, 1).ends_with(&[130, 131, 132, 133]));
     for node in 0..3 {
         assert_eq!(
-            troubles(&world, node),
+            warnings(&world, node),
             BTreeSet::from(["clock_set_back"]),
             "node {node}"
         );
@@ -126,22 +126,22 @@ fn a_node_that_hears_everything_late_is_told_that_and_not_to_mend_its_clock() {
     let mut world = cluster(13, &[SOL, SOL, SOL], 0);
     world.nodes[2].late_by = seconds(25);
     world.run(seconds(90));
-    assert_eq!(troubles(&world, 2), BTreeSet::from(["late"]));
-    let Some(Trouble::Late { by }) = world.nodes[2].troubles.first().copied() else {
+    assert_eq!(warnings(&world, 2), BTreeSet::from(["late"]));
+    let Some(HealthWarning::Late { by }) = world.nodes[2].warnings.first().copied() else {
         panic!("it is late")
     };
     assert!((seconds(25)..seconds(27)).contains(&by), "{by:?}");
-    assert!(!world.nodes[2].troubles[0].to_string().contains("NTP"));
+    assert!(!world.nodes[2].warnings[0].to_string().contains("NTP"));
     world.nodes[2].late_by = Duration::ZERO;
     world.run(seconds(60));
-    let told = world.nodes[2].troubles.len();
+    let told = world.nodes[2].warnings.len();
     world.run(seconds(100));
-    assert_eq!(world.nodes[2].troubles.len(), told, "it is late no more");
+    assert_eq!(world.nodes[2].warnings.len(), told, "it is late no more");
     world.nodes[2].skew_ms = 25_000;
     world.run(seconds(60));
     assert_eq!(
-        world.nodes[2].troubles.last().map(Trouble::kind),
-        Some(TroubleKind::Clock),
+        world.nodes[2].warnings.last().map(HealthWarning::kind),
+        Some(HealthWarningKind::Clock),
         "now it is the clock"
     );
 }
@@ -152,8 +152,8 @@ fn a_node_that_was_halted_is_not_told_to_mend_its_clock() {
     world.halt(2, seconds(40));
     world.run(seconds(100));
     assert!(
-        troubles(&world, 2).is_subset(&BTreeSet::from(["late"])),
+        warnings(&world, 2).is_subset(&BTreeSet::from(["late"])),
         "{:?}",
-        world.nodes[2].troubles
+        world.nodes[2].warnings
     );
 }

@@ -2,7 +2,7 @@
 
 use super::{CHAIN, START, World, address, config, identity};
 use std::time::Duration;
-use sundog_gossip::{GossipConfig, KnownPeer, Trouble, TroubleKind};
+use sundog_gossip::{GossipConfig, HealthWarning, HealthWarningKind, KnownPeer};
 use sundog_types::sign::Sign as _;
 
 const fn seconds(seconds: u64) -> Duration {
@@ -23,8 +23,8 @@ fn later(number: usize, outset_us: u64) -> GossipConfig {
     config
 }
 
-fn troubles(world: &World, number: usize) -> Vec<TroubleKind> {
-    world.nodes[number].troubles.iter().map(Trouble::kind).collect()
+fn warnings(world: &World, number: usize) -> Vec<HealthWarningKind> {
+    world.nodes[number].warnings.iter().map(HealthWarning::kind).collect()
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn a_node_whose_entrypoints_are_silent_joins_through_a_peer_that_it_knows() {
     world.start(returning);
     assert!(world.run_until(seconds(10), World::complete));
     world.run(seconds(20));
-    assert_eq!(troubles(&world, 3), [], "who knows somebody is not in trouble");
+    assert_eq!(warnings(&world, 3), [], "who knows somebody is not in trouble");
 }
 
 #[test]
@@ -118,20 +118,23 @@ fn silent_entrypoints_are_told_once_a_minute_with_what_is_done_about_it() {
     lonely.known = vec![known(40)];
     world.start(lonely);
     world.run(seconds(100));
-    assert_eq!(troubles(&world, 0), [TroubleKind::Entrypoints; 2]);
-    let text = world.nodes[0].troubles[0].to_string();
+    assert_eq!(warnings(&world, 0), [HealthWarningKind::Entrypoints; 2]);
+    let text = world.nodes[0].warnings[0].to_string();
     assert!(
         text.contains("none of 2 entrypoints") && text.contains("1 peers from an earlier run"),
         "{text}"
     );
-    assert_eq!(world.nodes[0].gossip.metrics().troubles[TroubleKind::Entrypoints], 2);
+    assert_eq!(
+        world.nodes[0].gossip.metrics().troubles[HealthWarningKind::Entrypoints],
+        2
+    );
 }
 
 #[test]
 fn a_first_node_without_entrypoints_is_not_in_trouble() {
     let mut world = World::with_nodes(1, 1, 0);
     world.run(seconds(100));
-    assert_eq!(troubles(&world, 0), []);
+    assert_eq!(warnings(&world, 0), []);
 }
 
 #[test]
@@ -141,10 +144,10 @@ fn a_node_whose_clock_is_off_is_told_which_way_and_the_others_are_not() {
         world.run(seconds(5));
         world.start_as(4, config(4), skew_ms);
         world.run(seconds(20));
-        assert_eq!(troubles(&world, 4), [TroubleKind::Clock], "{way}");
-        let text = world.nodes[4].troubles[0].to_string();
+        assert_eq!(warnings(&world, 4), [HealthWarningKind::Clock], "{way}");
+        let text = world.nodes[4].warnings[0].to_string();
         assert!(text.contains(way) && text.contains("NTP"), "{text}");
-        let Trouble::ClockOff(off) = world.nodes[4].troubles[0] else {
+        let HealthWarning::ClockOff(off) = world.nodes[4].warnings[0] else {
             panic!("{text}")
         };
         let error = off.by_ms - skew_ms;
@@ -153,10 +156,10 @@ fn a_node_whose_clock_is_off_is_told_which_way_and_the_others_are_not() {
             "a contact info may be some seconds old: {text}"
         );
         for node in 0..4 {
-            assert_eq!(troubles(&world, node), [], "node {node}: one clock is no majority");
+            assert_eq!(warnings(&world, node), [], "node {node}: one clock is no majority");
         }
         world.run(seconds(60));
-        assert_eq!(troubles(&world, 4).len(), 2, "told again after a minute");
+        assert_eq!(warnings(&world, 4).len(), 2, "told again after a minute");
     }
 }
 
@@ -166,7 +169,7 @@ fn clocks_that_differ_by_less_than_values_may_are_no_trouble() {
     world.start_as(3, config(3), 5_000);
     world.start_as(4, config(4), -5_000);
     world.run(seconds(60));
-    assert!((0..5).all(|node| troubles(&world, node).is_empty()));
+    assert!((0..5).all(|node| warnings(&world, node).is_empty()));
 }
 
 #[test]
@@ -174,7 +177,7 @@ fn one_liar_about_time_troubles_nobody() {
     let mut world = World::with_nodes(1, 3, 0);
     world.start_as(3, config(3), 3_600_000);
     world.run(seconds(60));
-    assert!((0..3).all(|node| troubles(&world, node).is_empty()));
+    assert!((0..3).all(|node| warnings(&world, node).is_empty()));
 }
 
 #[test]
@@ -186,12 +189,12 @@ fn an_entrypoint_on_another_chain_is_told() {
     world.start(other);
     world.start(config(1));
     world.run(seconds(10));
-    let told = Trouble::OtherShredVersion {
+    let told = HealthWarning::OtherShredVersion {
         address: address(0),
         theirs: CHAIN + 1,
         ours: CHAIN,
     };
-    assert!(world.nodes[1].troubles.contains(&told), "{:?}", world.nodes[1].troubles);
+    assert!(world.nodes[1].warnings.contains(&told), "{:?}", world.nodes[1].warnings);
     assert!(told.to_string().contains("hard fork"), "{told}");
 }
 

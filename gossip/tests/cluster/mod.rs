@@ -23,7 +23,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use sundog_gossip::{Contact, Effect, Gossip, GossipConfig, Input, Trouble, check};
+use sundog_gossip::{Contact, Effect, Gossip, GossipConfig, HealthWarning, Input, check};
 use sundog_types::{
     Machine as _, Now, Pubkey, Slot,
     peer::{Addresses, Peer},
@@ -93,7 +93,7 @@ pub(crate) struct Node {
     pub proofs: Vec<(Pubkey, Slot, Vec<u8>)>,
     pub peers: Arc<Vec<Peer>>,
     pub other_instances: usize,
-    pub troubles: Vec<Trouble>,
+    pub warnings: Vec<HealthWarning>,
     pub alive: bool,
     /// How far its clock is ahead, in milliseconds.
     pub skew_ms: i64,
@@ -161,7 +161,7 @@ impl World {
             slots: Vec::new(),
             proofs: Vec::new(),
             other_instances: 0,
-            troubles: Vec::new(),
+            warnings: Vec::new(),
             alive: true,
             skew_ms,
             late_by: Duration::ZERO,
@@ -190,8 +190,8 @@ impl World {
                 Effect::Vote { from, .. } => self.nodes[number].votes.push(from),
                 Effect::Slots { from, slots } => self.nodes[number].slots.push((from, slots)),
                 Effect::Duplicate { from, slot, proof } => self.nodes[number].proofs.push((from, slot, proof.first)),
-                Effect::AnotherInstance { .. } => self.nodes[number].other_instances += 1,
-                Effect::Trouble(trouble) => self.nodes[number].troubles.push(trouble),
+                Effect::DuplicateInstance { .. } => self.nodes[number].other_instances += 1,
+                Effect::HealthWarning(warning) => self.nodes[number].warnings.push(warning),
             }
         }
     }

@@ -257,7 +257,7 @@ fn what_the_messages_carry_ends_in_the_table_in_whatever_order_it_comes() {
         };
         let mut table = Table::new(Pubkey::default(), Limits::default());
         for value in values {
-            table.offer(now, (*value).clone());
+            table.insert(now, (*value).clone());
         }
         let hash_of = |label: &Label| table.get(label).map(|filed| *filed.value.hash());
         let labels: BTreeSet<Label> = messages.iter().flat_map(values_of).map(|value| value.label()).collect();

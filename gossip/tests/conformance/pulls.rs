@@ -59,7 +59,7 @@ fn answer<'a>(
     };
     let mut table = Table::new(Pubkey::default(), Limits::default());
     for value in values {
-        table.offer(now, value.clone());
+        table.insert(now, value.clone());
     }
     let gate = StakeGate::new(Stakes::default());
     let mut pull = Pull::new(&GossipConfig::new(0, Contact::default()), Now::default());

@@ -112,7 +112,7 @@ impl Auction {
     }
 
     /// Lets a bundle compete again, from `first_slot` on.
-    pub fn give_back(&mut self, candidate: Candidate, first_slot: Slot) {
+    pub fn requeue(&mut self, candidate: Candidate, first_slot: Slot) {
         self.ready.push(Candidate {
             first_slot,
             ..candidate

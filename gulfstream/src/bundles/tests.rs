@@ -228,7 +228,7 @@ fn an_offer_is_executed_once_after_its_auction_within_its_window_and_never_singl
     let candidate = node.take(3).expect("the auction has closed");
     assert!(node.take(3).is_none());
 
-    node.machine.give_back(candidate.transactions.clone());
+    node.machine.requeue(candidate.transactions.clone());
     assert_eq!(node.machine.held(), 0);
 
     node.machine

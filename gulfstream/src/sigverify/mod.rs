@@ -11,7 +11,7 @@ use crate::{DropReason, IngressConfig, Source, VerifiedTransaction};
 use bytes::Bytes;
 use dedup::Deduper;
 use ingress::Ingress;
-use queues::{Origin, Queues};
+use queues::{PacketOrigin, Queues};
 use std::time::Duration;
 use sundog_types::Now;
 
@@ -49,7 +49,7 @@ impl SigVerify {
         if !self.packets.insert(now, &packet) {
             return Err(DropReason::Duplicate);
         }
-        self.queues.push(now, Origin::Network(source), packet)
+        self.queues.push(now, PacketOrigin::Network(source), packet)
     }
 
     /// Rejects a message that we have seen under other signatures. This must follow verification, or a forged copy could

@@ -39,15 +39,15 @@ const COALESCE_WAIT: Duration = Duration::from_millis(5);
 
 /// Where a packet came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub(crate) enum PacketOrigin {
     /// From a client or another validator.
     Network(Source),
     /// From our RPC. The retry pool keeps it under this signature.
     Rpc(Signature),
 }
 
-impl Origin {
-    /// The unverified signature under which the trail records a packet. Votes are not traced.
+impl PacketOrigin {
+    /// The unverified signature under which the tracer records a packet. Votes are not traced.
     pub(crate) fn traced_signature(self, packet: &[u8]) -> Option<Signature> {
         if self == Self::Network(Source::Vote) {
             return None;
@@ -58,9 +58,9 @@ impl Origin {
 
 /// What we keep of a packet while it is being verified.
 pub(crate) struct PacketMeta {
-    pub(crate) origin: Origin,
+    pub(crate) origin: PacketOrigin,
     pub(crate) received_at: Now,
-    /// See [`Origin::traced_signature`].
+    /// See [`PacketOrigin::traced_signature`].
     pub(crate) signature: Option<Signature>,
 }
 
@@ -82,11 +82,11 @@ impl Queues {
     ///
     /// # Errors
     /// When its queue is full.
-    pub(crate) fn push(&mut self, now: Now, origin: Origin, packet: Bytes) -> Result<(), DropReason> {
+    pub(crate) fn push(&mut self, now: Now, origin: PacketOrigin, packet: Bytes) -> Result<(), DropReason> {
         let (queue, max) = match origin {
-            Origin::Network(Source::Vote) => (&mut self.votes, VOTE_QUEUE_MAX),
-            Origin::Rpc(_) => (&mut self.submitted, RPC_QUEUE_MAX),
-            Origin::Network(Source::Client(_) | Source::Forwarded(_)) => {
+            PacketOrigin::Network(Source::Vote) => (&mut self.votes, VOTE_QUEUE_MAX),
+            PacketOrigin::Rpc(_) => (&mut self.submitted, RPC_QUEUE_MAX),
+            PacketOrigin::Network(Source::Client(_) | Source::Forwarded(_)) => {
                 (&mut self.transactions, TRANSACTION_QUEUE_MAX)
             }
         };
@@ -198,7 +198,7 @@ mod tests {
 
     fn fill(queues: &mut Queues, source: Source) -> usize {
         let mut pushed = 0;
-        while queues.push(T0, Origin::Network(source), Bytes::new()).is_ok() {
+        while queues.push(T0, PacketOrigin::Network(source), Bytes::new()).is_ok() {
             pushed += 1;
         }
         pushed
@@ -215,7 +215,7 @@ mod tests {
     fn a_full_queue_drops_new_packets_without_affecting_the_other_queues() {
         let mut queues = Queues::default();
         assert_eq!(fill(&mut queues, Source::Client(None)), TRANSACTION_QUEUE_MAX);
-        let submitted = Origin::Rpc(Signature::default());
+        let submitted = PacketOrigin::Rpc(Signature::default());
         assert!((0..RPC_QUEUE_MAX).all(|_| queues.push(T0, submitted, Bytes::new()).is_ok()));
         assert_eq!(queues.push(T0, submitted, Bytes::new()), Err(DropReason::LaneFull));
         assert_eq!(fill(&mut queues, Source::Vote), VOTE_QUEUE_MAX);
@@ -225,7 +225,7 @@ mod tests {
     fn network_and_rpc_batches_alternate() {
         let mut queues = Queues::default();
         fill(&mut queues, Source::Client(None));
-        let submitted = Origin::Rpc(Signature::default());
+        let submitted = PacketOrigin::Rpc(Signature::default());
         for _ in 0..9 * CHECK_BATCH_MAX {
             queues.push(T0, submitted, Bytes::new()).expect("there is room");
         }
@@ -253,7 +253,7 @@ mod tests {
             queues
                 .finish_batch(id)
                 .iter()
-                .all(|meta| meta.origin == Origin::Network(Source::Vote))
+                .all(|meta| meta.origin == PacketOrigin::Network(Source::Vote))
         );
         assert!(queues.finish_batch(id).is_empty(), "a batch comes back once");
     }
@@ -263,7 +263,7 @@ mod tests {
         let mut queues = Queues::default();
         let mut send = |source| {
             queues
-                .push(T0, Origin::Network(source), Bytes::new())
+                .push(T0, PacketOrigin::Network(source), Bytes::new())
                 .expect("there is room");
             std::iter::from_fn(|| next_id(&mut queues).map(|id| queues.finish_batch(id).len())).sum::<usize>()
         };

@@ -149,7 +149,7 @@ fn two_validators_finalize_with_agaves_flags_and_a_ledger_of_solana_genesis() {
     let mut hosts = ["first", "second"].map(|name| Host::new(top.path().join(name)));
     let faucet = Keypair::new();
     let genesis = share_genesis(top.path(), &hosts, &faucet);
-    let claims = PortClaim::take_row(900, 2).expect("free ports");
+    let claims = PortClaim::take_consecutive(900, 2).expect("free ports");
     let range = |claim: &PortClaim| format!("--dynamic-port-range {}-{}", claim.port(2), claim.port(11));
 
     let (rpc_port, faucet) = (claims[0].port(0), serve_one_airdrop(faucet));

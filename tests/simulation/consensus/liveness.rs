@@ -45,7 +45,7 @@ fn blocks_continue_unfinalized_in_bounded_memory_without_a_third_of_the_stake() 
         "{made} blocks in 300 slots, a third of which have no leader"
     );
     for (number, host) in world.hosts[..3].iter().enumerate() {
-        let forks = host.node.as_ref().expect("it runs").slots();
+        let forks = host.node.as_ref().expect("it runs").bank_forks();
         assert!(
             forks.iter().count() <= 400,
             "node {number} keeps a block per slot at most"

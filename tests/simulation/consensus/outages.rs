@@ -59,7 +59,7 @@ fn three_versions(world: &mut World) -> Slot {
 fn send_empty_version(world: &mut World) {
     let leader = &world.hosts[0];
     let slot = *leader.byzantine_slots().last().expect("it equivocates");
-    let slots = leader.node.as_ref().expect("it runs").slots();
+    let slots = leader.node.as_ref().expect("it runs").bank_forks();
     let parent_slot = *leader
         .observed
         .blocks

@@ -273,7 +273,7 @@ fn after_the_power_failed_everywhere_the_first_blocks_still_chain_to_their_paren
     (0..3).for_each(|host| world.kill(host));
     for host in 0..3 {
         world.start(host);
-        let forks = world.hosts[host].node.as_ref().expect("it runs").slots();
+        let forks = world.hosts[host].node.as_ref().expect("it runs").bank_forks();
         let root = forks.get(forks.root()).expect("the root is there");
         let sent = blocks(&world).get(&forks.root()).map(Block::last_root);
         assert!(

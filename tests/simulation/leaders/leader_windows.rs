@@ -224,14 +224,14 @@ fn a_restarted_node_leads_only_after_catching_up_and_landing_a_vote() {
         let first = first.unwrap_or_else(|| panic!("seed {seed}: it leads again: {:?}", world.outcome()));
         assert!(first > tip, "seed {seed}: {first} is no slot of the past");
         let node = world.hosts[2].node.as_ref().expect("it runs");
-        let mut parents = node.slots().chain_to(node.slots().highest());
+        let mut parents = node.bank_forks().chain_to(node.bank_forks().highest());
         parents.retain(|slot| *slot < first);
         let parent = *parents.last().expect("it builds on a block above its root");
         assert!(
             parent.get() + 8 > first.get() && parent > tip,
             "seed {seed}: {first} is built on {parent}"
         );
-        let bank = &node.slots().get(parent).expect("it is frozen").bank;
+        let bank = &node.bank_forks().get(parent).expect("it is frozen").bank;
         let vote = world.hosts[2].vote.pubkey();
         let account = bank
             .vote_accounts()
@@ -269,7 +269,11 @@ fn blocks_far_beyond_the_root_hold_only_votes_until_it_advances() {
     assert!(root(&world, 1) <= stands.saturating_add(4), "and roots none");
     let balance = |world: &World, host: usize, address: &Pubkey| {
         let node = world.hosts[host].node.as_ref().expect("it runs");
-        let bank = &node.slots().get(node.slots().highest()).expect("it is frozen").bank;
+        let bank = &node
+            .bank_forks()
+            .get(node.bank_forks().highest())
+            .expect("it is frozen")
+            .bank;
         let lamports = bank
             .account(address)
             .map_or(0, |account| solana_account::ReadableAccount::lamports(&account));

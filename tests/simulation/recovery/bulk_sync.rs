@@ -96,7 +96,7 @@ fn bulk_sync_resumes_after_a_kill() {
         world.kill(NEWCOMER);
         world.start(NEWCOMER);
         let node = world.hosts[NEWCOMER].node.as_ref().expect("it runs");
-        let from = node.slots().root().get();
+        let from = node.bank_forks().root().get();
         assert!(
             from >= there.saturating_sub(100) && from >= best,
             "it starts at {from} after {there}, before at {best}"

@@ -82,7 +82,7 @@ fn validators_killed_at_once_resume_from_their_ledgers_and_towers() {
     for (host, durable) in durable.iter().enumerate() {
         assert!(world.hosts[host].tower.is_some(), "a tower is on disk");
         world.start(host);
-        let first = world.hosts[host].node.as_ref().expect("it runs").slots().root();
+        let first = world.hosts[host].node.as_ref().expect("it runs").bank_forks().root();
         assert_eq!(first, *durable, "it starts from its durable root");
     }
     run_to_root(&mut world, 100);

@@ -76,7 +76,7 @@ fn assert_keeps_confirmed(seed: u64, setup: Setup, history: &str) {
         world
             .hosts
             .iter()
-            .all(|host| host.node.as_ref().is_some_and(|node| node.slots().root() > goal))
+            .all(|host| host.node.as_ref().is_some_and(|node| node.bank_forks().root() > goal))
     };
     assert!(world.run_until(PATIENCE, is_finalized), "{case}: {:?}", world.outcome());
     for host in &world.hosts {

@@ -8,7 +8,7 @@ use sundog_light::{
     prove::{self, Blocks},
     verify_ancestry,
 };
-use sundog_node::way_back;
+use sundog_node::prepare_rollback;
 use sundog_runtime::{
     Bank,
     snapshot::{Rebuild, SnapshotError, Subtotal},
@@ -98,8 +98,8 @@ impl Chain {
         };
         assert_eq!(facts(&bank), facts(&served.bank));
         let later = self.slots_from(bank.slot(), 40)[39];
-        let executed =
-            way_back(Scheme::Bls, &self.ledger(), bank, &HardForks::default(), later).expect("the blocks are valid");
+        let executed = prepare_rollback(Scheme::Bls, &self.ledger(), bank, &HardForks::default(), later)
+            .expect("the blocks are valid");
         assert_eq!(executed.bank.hash(), self.0.hosts[0].observed.blocks[&later]);
     }
 }

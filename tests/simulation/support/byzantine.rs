@@ -29,7 +29,7 @@ pub(crate) fn one_block_with(
     at_start(world);
 
     // A block gets its id from its last FEC set.
-    let block_id = |world: &World| world.hosts[leader].node.as_ref()?.slots().get(slot)?.block_id;
+    let block_id = |world: &World| world.hosts[leader].node.as_ref()?.bank_forks().get(slot)?.block_id;
     assert!(
         world.run_until(PATIENCE, |world| block_id(world).is_some()),
         "the leader finishes slot {slot}"

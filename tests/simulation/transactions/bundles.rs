@@ -147,7 +147,7 @@ fn survives_faults(seed: u64) -> bool {
     world.part(&[&[0, 1], &[2]]);
     send(&mut world, &[0, 1, 2, 2], 12);
     run_for(&mut world, Duration::from_secs(3));
-    let slots = world.hosts[2].node.as_ref().expect("it runs").slots();
+    let slots = world.hosts[2].node.as_ref().expect("it runs").bank_forks();
     let minority = std::sync::Arc::clone(&slots.get(slots.highest()).expect("it is frozen").bank);
     world.heal();
 

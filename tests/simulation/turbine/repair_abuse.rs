@@ -12,7 +12,7 @@ use sundog_sim::{
 };
 use sundog_turbine::{
     DropReason,
-    repair::wire::{Ask, Packet, Request, decode_ping, encode_pong, encode_shred_response},
+    repair::wire::{Packet, RepairType, Request, decode_ping, encode_pong, encode_shred_response},
     serve_repair::SERVED_BYTES_EACH,
 };
 use sundog_types::{
@@ -58,11 +58,11 @@ fn a_node_that_floods_repair_gets_only_its_share_of_responses() {
         for (to, recipient) in &servers {
             for number in 0..24_u64 {
                 nonce += 1;
-                let ask = match number {
-                    0..20 => Ask::Orphan {
+                let repair_type = match number {
+                    0..20 => RepairType::Orphan {
                         slot: highest.saturating_sub(number % 4),
                     },
-                    _ => Ask::Window {
+                    _ => RepairType::Window {
                         slot: highest.saturating_sub(2),
                         index: u64::from(nonce) % 128,
                     },
@@ -73,7 +73,7 @@ fn a_node_that_floods_repair_gets_only_its_share_of_responses() {
                     recipient: *recipient,
                     timestamp_ms: now.unix_ms,
                     nonce,
-                    ask,
+                    repair_type,
                 };
                 sendings.push(Sending {
                     to: *to,
@@ -143,16 +143,16 @@ fn liar(lie: Lie) -> Acts {
         let Ok(Packet::Request(request, _)) = Packet::decode(&datagram.bytes) else {
             return Vec::new();
         };
-        let asked = match request.ask {
-            Ask::Window { slot, index } => known.get(&(slot, index as u32)),
-            ask => known
-                .range(..(ask.slot().next(), 0))
+        let asked = match request.repair_type {
+            RepairType::Window { slot, index } => known.get(&(slot, index as u32)),
+            repair_type => known
+                .range(..(repair_type.slot().next(), 0))
                 .next_back()
                 .map(|(_, shred)| shred),
         };
         let other = known
             .iter()
-            .find(|((slot, _), _)| *slot != request.ask.slot())
+            .find(|((slot, _), _)| *slot != request.repair_type.slot())
             .map(|(_, shred)| shred);
         let noise = Bytes::from(vec![7; 1_203]);
         let (shred, times) = match lie {

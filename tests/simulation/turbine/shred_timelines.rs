@@ -6,17 +6,17 @@ use sundog_ledger::{Ledger, MemoryStore};
 use sundog_sim::{World, WorldConfig};
 use sundog_turbine::{
     Sender,
-    window::timeline::{ArrivalPath, Timeline},
+    window::timeline::{ArrivalPath, ShredTimeline},
 };
 use sundog_types::Slot;
 
-fn timeline(world: &World, host: usize, slot: Slot) -> Timeline {
+fn timeline(world: &World, host: usize, slot: Slot) -> ShredTimeline {
     let ledger = Ledger::new(Arc::<MemoryStore>::clone(&world.hosts[host].store));
     let bytes = ledger
         .timeline(slot)
         .expect("memory does not fail")
         .expect("written down once the block is complete");
-    Timeline::decode(&bytes).expect("it was encoded by a node")
+    ShredTimeline::decode(&bytes).expect("it was encoded by a node")
 }
 
 #[test]

@@ -11,7 +11,7 @@ use solana_system_interface::instruction::{create_account, transfer};
 use solana_transaction::versioned::VersionedTransaction;
 use std::{path::Path, sync::Arc};
 use sundog_ledger::Ledger;
-use sundog_node::{Tally, meta_of};
+use sundog_node::{BlockStats, meta_of};
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_storage::store::FjallStore;
 use sundog_types::{
@@ -52,7 +52,7 @@ pub(crate) fn fill(ledger: &Path, payer: Pubkey, blocks: u64, per_block: u64) ->
         sundog_ledger::put_transactions(&mut batch, slot, &committed);
         let mut bank = ticked(bank);
         bank.freeze();
-        sundog_ledger::put_meta(&mut batch, slot, &meta_of(&bank, Tally::default()));
+        sundog_ledger::put_meta(&mut batch, slot, &meta_of(&bank, BlockStats::default()));
         sundog_ledger::put_header(&mut batch, slot, &bank.header());
         sundog_ledger::set_root(&mut batch, slot, &[]);
         if (block + 1).is_multiple_of(WRITE_EVERY) || block + 1 == blocks {

@@ -203,7 +203,7 @@ fn merging_checked(packets: &[Vec<u8>]) -> Work<'_> {
                 .flat_map(|some| check_all(some, &verifier, ValueCache::disabled()))
             {
                 for value in values_of(checked.expect("what we signed").message()) {
-                    keep(table.offer(START, value.clone()));
+                    keep(table.insert(START, value.clone()));
                 }
             }
         });
@@ -222,7 +222,7 @@ fn report(stretch: Duration) -> Report {
         timed(MERGED, || {
             values
                 .into_iter()
-                .for_each(|value| assert!(table.offer(START, value).is_taken()))
+                .for_each(|value| assert!(table.insert(START, value).is_inserted()))
         })
     };
     let mut full = table();
@@ -281,7 +281,7 @@ fn weigh() -> Memory {
         let message = Protocol::decode(packet).expect("what we packed");
         values_of(&message)
             .iter()
-            .for_each(|value| assert!(table.offer(START, value.clone()).is_taken()));
+            .for_each(|value| assert!(table.insert(START, value.clone()).is_inserted()));
     }
     let grown = resident_bytes()
         .zip(before)

@@ -18,7 +18,7 @@ use std::{
     time::Duration,
 };
 use sundog_net::{port_claim::PortClaim, sockets::bind_exclusively};
-use sundog_server::{capped::Capped, http_server};
+use sundog_server::{capped::LimitedListener, http_server};
 
 /// Connections on each port. When it is full, the longest idle one is closed, or the newcomer gets a 429.
 const CONNECTIONS_MAX: usize = 1_024;
@@ -178,9 +178,9 @@ impl Listeners {
         for listener in self.listeners.drain(..) {
             listener.set_nonblocking(true)?;
             let listener = tokio::net::TcpListener::from_std(listener)?;
-            let capped = Capped::new(listener, CONNECTIONS_MAX, IDLE_TIMEOUT, Arc::default());
+            let limited = LimitedListener::new(listener, CONNECTIONS_MAX, IDLE_TIMEOUT, Arc::default());
             let router = router.clone();
-            let task = tokio::spawn(http_server::serve(capped, move |_, permit| {
+            let task = tokio::spawn(http_server::serve(limited, move |_, permit| {
                 router.clone().layer(Extension(Arc::clone(permit)))
             }));
             if let Some(is_closed) = self.is_closed.clone() {

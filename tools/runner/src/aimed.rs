@@ -48,11 +48,11 @@ pub(crate) fn judge_failed_send(trial: &mut Trial) -> Option<String> {
         .iter()
         .find(|event| event.fault.is_some())?
         .transaction()?;
-    let is_told = |fact: &Fact| matches!(fact, Fact::Told { signature, .. } if *signature == failed.signature);
+    let saw_landing = |fact: &Fact| matches!(fact, Fact::SawLanded { signature, .. } if *signature == failed.signature);
     let since_told: Vec<_> = record
         .facts()
         .map(|(_, fact)| fact)
-        .skip_while(|fact| !is_told(fact))
+        .skip_while(|fact| !saw_landing(fact))
         .collect();
 
     let mut has_sent_another = false;
@@ -77,12 +77,15 @@ pub(crate) fn judge_failed_send(trial: &mut Trial) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{read, record, sent, told};
+    use crate::samples::{read, record, saw_landed, sent};
     use std::path::Path;
     use sundog_gateway::Commitment::Confirmed;
 
     fn fails(afterwards: &[Fact], exit_code: u8) -> bool {
-        let mut record = record(&[&[sent("a", true), told("a", 1, Confirmed)], afterwards].concat(), &[]);
+        let mut record = record(
+            &[&[sent("a", true), saw_landed("a", 1, Confirmed)], afterwards].concat(),
+            &[],
+        );
         record.events[0].fault = "fail-on-chain@sendTransaction:1".parse().ok();
         let mut trial = Trial {
             record,

@@ -15,7 +15,7 @@ pub(crate) fn named_by(request: &Event) -> impl Iterator<Item = &str> {
         &request.facts[..]
     };
     facts.iter().filter_map(|fact| match fact {
-        Fact::Asked { signature } | Fact::NotFound { signature, .. } | Fact::Told { signature, .. } => {
+        Fact::Polled { signature } | Fact::NotFound { signature, .. } | Fact::SawLanded { signature, .. } => {
             Some(signature.as_str())
         }
         _ => None,

@@ -21,12 +21,12 @@ const FAULTED_STALL_TIME: Duration = Duration::from_secs(45);
 
 /// The slot time of all runs, unless the user chose one.
 #[derive(Clone)]
-pub(crate) struct Pace {
+pub(crate) struct AdaptiveSlotTime {
     slot_ms: Option<u64>,
     is_settled: bool,
 }
 
-impl Pace {
+impl AdaptiveSlotTime {
     pub(crate) fn new(is_given: bool) -> Self {
         Self {
             slot_ms: if is_given { None } else { Some(SHORTEST_SLOT_MS) },
@@ -182,12 +182,12 @@ mod tests {
     #[test]
     fn slots_grow_until_the_cluster_keeps_up() {
         sundog_terminal::mute();
-        let mut pace = Pace::new(false);
+        let mut pace = AdaptiveSlotTime::new(false);
         assert_eq!([7, 19, 20].map(|blocks| pace.note(blocks)), [false, false, true]);
         assert_eq!((pace.slot_ms(), pace.is_settled), (Some(200), true));
-        let mut starved = Pace::new(false);
+        let mut starved = AdaptiveSlotTime::new(false);
         assert_eq!([0; 4].map(|blocks| starved.note(blocks)), [false, false, false, true]);
-        assert_eq!(Pace::new(true).slot_ms(), None);
+        assert_eq!(AdaptiveSlotTime::new(true).slot_ms(), None);
     }
 
     #[test]
@@ -212,11 +212,11 @@ mod tests {
             time: Duration::from_millis(100 * SHORTEST_SLOT_MS),
         };
         let skip = ["skip-48@sendTransaction:1".parse().expect("a fault")];
-        let mut pace = Pace::new(false);
+        let mut pace = AdaptiveSlotTime::new(false);
         let is_starved = |blocks, faults| in_100_slots(blocks).is_starved(SHORTEST_SLOT_MS, faults);
         assert!(!is_starved(50, &[]) && !is_starved(30, &skip));
         assert!(is_starved(30, &[]) && pace.slow_down());
         assert_eq!(pace.slot_ms(), Some(100));
-        assert!(!Pace::new(true).slow_down());
+        assert!(!AdaptiveSlotTime::new(true).slow_down());
     }
 }

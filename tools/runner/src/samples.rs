@@ -18,14 +18,14 @@ pub(crate) fn sent(signature: &str, is_acknowledged: bool) -> Fact {
     }
 }
 
-pub(crate) fn asked(signature: &str) -> Fact {
-    Fact::Asked {
+pub(crate) fn polled(signature: &str) -> Fact {
+    Fact::Polled {
         signature: signature.to_owned(),
     }
 }
 
-pub(crate) fn told(signature: &str, slot: u64, commitment: Commitment) -> Fact {
-    Fact::Told {
+pub(crate) fn saw_landed(signature: &str, slot: u64, commitment: Commitment) -> Fact {
+    Fact::SawLanded {
         signature: signature.to_owned(),
         slot,
         commitment,

@@ -39,7 +39,7 @@ impl Seeds<'_, '_> {
                 .budget
                 .is_some_and(|budget| started.elapsed().as_secs() >= budget)
         };
-        for seed in self.args.shard.map_or(seeds.clone(), |shard| shard.of(&seeds)) {
+        for seed in self.args.shard.map_or(seeds.clone(), |shard| shard.seed_range(&seeds)) {
             if is_late() {
                 say(format_args!(
                     "the time ran out before seed {seed}; raise --budget, or use --shard"

@@ -32,7 +32,7 @@ impl Shard {
     }
 
     /// Its part of the seeds. It is empty if there are more shards than seeds.
-    pub fn of(self, seeds: &Range<u64>) -> Range<u64> {
+    pub fn seed_range(self, seeds: &Range<u64>) -> Range<u64> {
         let length = u128::from(seeds.end - seeds.start);
         let border = |index: u32| seeds.start + (length * u128::from(index) / u128::from(self.count)) as u64;
         border(self.index - 1)..border(self.index)
@@ -69,7 +69,7 @@ mod tests {
     fn shards_cover_every_seed_once() {
         for (seeds, count) in [(0..50, 8), (7..10, 5), (u64::MAX - 9..u64::MAX, 3)] {
             let covered: Vec<u64> = (1..=count)
-                .flat_map(|index| Shard { index, count }.of(&seeds))
+                .flat_map(|index| Shard { index, count }.seed_range(&seeds))
                 .collect();
             assert_eq!(covered, seeds.collect::<Vec<_>>());
         }

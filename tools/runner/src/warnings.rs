@@ -70,7 +70,7 @@ struct History<'a> {
     /// When the app became unsure of the outcome: at its first status request, or at a send without acknowledgment.
     doubted: Option<Stamp>,
     /// The event, slot and commitment of each time that the app learned of it.
-    told: Vec<(&'a Event, u64, Commitment)>,
+    sightings: Vec<(&'a Event, u64, Commitment)>,
     not_found: Vec<(&'a Event, Commitment)>,
     last_asked: Stamp,
 }
@@ -86,7 +86,7 @@ impl History<'_> {
 
     /// Whether the app knew by then that it had reached a commitment.
     fn was_known(&self, by: Stamp, level: Commitment) -> bool {
-        self.told
+        self.sightings
             .iter()
             .any(|(event, _, commitment)| event.ended.micros <= by.micros && *commitment >= level)
     }
@@ -188,7 +188,7 @@ impl<'a> Analysis<'a> {
                     first_send: event,
                     landing: record.landed.get(&transaction.signature).copied(),
                     doubted: None,
-                    told: Vec::new(),
+                    sightings: Vec::new(),
                     not_found: Vec::new(),
                     last_asked: Stamp::default(),
                 });
@@ -199,7 +199,7 @@ impl<'a> Analysis<'a> {
         for (event, fact) in record.facts() {
             let signature = match fact {
                 Fact::Sent { transaction, .. } => &transaction.signature,
-                Fact::Asked { signature } | Fact::NotFound { signature, .. } | Fact::Told { signature, .. } => {
+                Fact::Polled { signature } | Fact::NotFound { signature, .. } | Fact::SawLanded { signature, .. } => {
                     signature
                 }
                 _ => {
@@ -219,7 +219,7 @@ impl<'a> Analysis<'a> {
                     }
                     continue;
                 }
-                Fact::Told { slot, commitment, .. } => history.told.push((event, *slot, *commitment)),
+                Fact::SawLanded { slot, commitment, .. } => history.sightings.push((event, *slot, *commitment)),
                 Fact::NotFound { commitment, .. } => history.not_found.push((event, *commitment)),
                 _ => {}
             }
@@ -236,13 +236,13 @@ impl<'a> Analysis<'a> {
             first.first_send.is_bundled_with(second.first_send) && first.landing == second.landing
         };
         for bundle in self.histories.chunk_by_mut(landed_together) {
-            let told = bundle
+            let sightings = bundle
                 .iter()
-                .map(|history| &history.told)
-                .find(|told| !told.is_empty())
+                .map(|history| &history.sightings)
+                .find(|sightings| !sightings.is_empty())
                 .cloned();
-            for history in bundle.iter_mut().filter(|history| history.told.is_empty()) {
-                history.told = told.clone().unwrap_or_default();
+            for history in bundle.iter_mut().filter(|history| history.sightings.is_empty()) {
+                history.sightings = sightings.clone().unwrap_or_default();
             }
         }
     }
@@ -341,7 +341,7 @@ impl<'a> Analysis<'a> {
     }
 
     fn gave_up(&self, history: &History<'a>) -> Option<Warning> {
-        let is_unknown = history.told.is_empty() && !self.saw_nonce_advance(history, self.record.ended);
+        let is_unknown = history.sightings.is_empty() && !self.saw_nonce_advance(history, self.record.ended);
         if history.doubted.is_none() || !is_unknown {
             return None;
         }
@@ -390,7 +390,7 @@ impl<'a> Analysis<'a> {
             None => "it did not land again".to_owned(),
         };
 
-        if let Some((event, slot, Commitment::Processed)) = history.told.last()
+        if let Some((event, slot, Commitment::Processed)) = history.sightings.last()
             && is_abandoned(slot)
             && event.began >= history.last_asked
         {
@@ -422,7 +422,7 @@ impl<'a> Analysis<'a> {
         let landed = history.landing?.slot;
         // Apps confirm their own transactions by status, which tells their listeners nothing.
         let was_listed = history
-            .told
+            .sightings
             .iter()
             .any(|(event, ..)| event.method == "getSignaturesForAddress");
         for (address, account) in self.written(history) {
@@ -456,7 +456,7 @@ impl<'a> Analysis<'a> {
 fn stale_lookup(history: &History<'_>) -> Option<Warning> {
     let (event, commitment) = history.not_found.last()?;
     let was_repeated = history
-        .told
+        .sightings
         .iter()
         .any(|(later, ..)| later.began > event.began && later.method == event.method);
     if was_repeated || !history.was_known(event.began, *commitment) {
@@ -473,7 +473,7 @@ fn stale_lookup(history: &History<'_>) -> Option<Warning> {
 #[cfg(test)]
 mod tests {
     use super::{Commitment::*, Mistake::*, *};
-    use crate::samples::{asked, read, record, sent, told};
+    use crate::samples::{polled, read, record, saw_landed, sent};
 
     #[track_caller]
     fn check(facts: &[Fact], landed: &[(&str, u64)], expected: &[Mistake]) {
@@ -491,28 +491,48 @@ mod tests {
     fn signing_again_in_doubt_is_reported_and_a_second_payment_is_not() {
         let both = [("a", 5), ("b", 6)];
         check(
-            &[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)],
+            &[
+                sent("a", true),
+                polled("a"),
+                sent("b", true),
+                saw_landed("b", 6, Confirmed),
+            ],
             &both,
             &[LandedTwice],
         );
         check(
-            &[sent("a", false), sent("b", true), told("a", 5, Confirmed)],
+            &[sent("a", false), sent("b", true), saw_landed("a", 5, Confirmed)],
             &both,
             &[LandedTwice],
         );
         check(
-            &[sent("a", true), asked("a"), told("a", 5, Confirmed), sent("b", true)],
+            &[
+                sent("a", true),
+                polled("a"),
+                saw_landed("a", 5, Confirmed),
+                sent("b", true),
+            ],
             &both,
             &[],
         );
         check(&[sent("a", true), sent("b", true)], &both, &[]);
         check(
-            &[sent("a", true), asked("a"), sent("b", true), told("a", 5, Confirmed)],
+            &[
+                sent("a", true),
+                polled("a"),
+                sent("b", true),
+                saw_landed("a", 5, Confirmed),
+            ],
             &both,
             &[],
         );
         check(
-            &[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)],
+            &[
+                sent("a", true),
+                polled("a"),
+                sent("b", true),
+                saw_landed("b", 6, Confirmed),
+            ],
             &both[1..],
             &[],
         );
@@ -536,15 +556,15 @@ mod tests {
 
     #[test]
     fn giving_up_is_reported_only_if_the_transaction_landed() {
-        check(&[sent("a", true), asked("a")], &[("a", 5)], &[GaveUp]);
+        check(&[sent("a", true), polled("a")], &[("a", 5)], &[GaveUp]);
         check(&[sent("a", false)], &[("a", 5)], &[GaveUp]);
         check(&[sent("a", false), sent("a", true)], &[("a", 5)], &[]);
-        check(&[sent("a", true), asked("a")], &[], &[]);
+        check(&[sent("a", true), polled("a")], &[], &[]);
     }
 
     #[test]
     fn a_stale_read_of_a_known_write_is_reported_unless_it_is_repeated_in_time() {
-        let start = [sent("a", true), told("a", 5, Confirmed)];
+        let start = [sent("a", true), saw_landed("a", 5, Confirmed)];
         let then = |more: &[Fact], expected| check(&[&start, more].concat(), &[("a", 5)], expected);
         then(&[read(4, Confirmed)], &[StaleRead]);
         then(&[read(4, Confirmed), sent("b", true), read(5, Confirmed)], &[StaleRead]);
@@ -563,12 +583,12 @@ mod tests {
                     signature: "a".into(),
                     commitment: Confirmed,
                 },
-                told("a", 5, Confirmed),
+                saw_landed("a", 5, Confirmed),
             ],
             &[],
         );
         check(
-            &[sent("a", true), read(4, Confirmed), told("a", 5, Confirmed)],
+            &[sent("a", true), read(4, Confirmed), saw_landed("a", 5, Confirmed)],
             &[("a", 5)],
             &[],
         );
@@ -576,10 +596,14 @@ mod tests {
 
     #[test]
     fn data_from_an_abandoned_slot_is_reported_unless_the_app_looked_again() {
-        check(&[sent("a", true), told("a", 13, Processed)], &[], &[RolledBack]);
+        check(&[sent("a", true), saw_landed("a", 13, Processed)], &[], &[RolledBack]);
         check(&[sent("a", true), read(13, Processed)], &[], &[RolledBack]);
-        check(&[sent("a", true), told("a", 13, Processed), asked("a")], &[], &[]);
-        check(&[sent("a", true), told("a", 12, Processed)], &[("a", 12)], &[]);
+        check(
+            &[sent("a", true), saw_landed("a", 13, Processed), polled("a")],
+            &[],
+            &[],
+        );
+        check(&[sent("a", true), saw_landed("a", 12, Processed)], &[("a", 12)], &[]);
         check(&[sent("a", true), read(13, Processed)], &[("a", 12)], &[]);
         let notified = |slot| Fact::Notified {
             address: "shop".into(),
@@ -629,8 +653,8 @@ mod tests {
         let facts = [
             sent("a", true),
             sent("tip", true),
-            asked("a"),
-            told("tip", 9, Commitment::Confirmed),
+            polled("a"),
+            saw_landed("tip", 9, Commitment::Confirmed),
         ];
         for (landed, expected) in [
             (&[("a", 9), ("tip", 9)][..], None),

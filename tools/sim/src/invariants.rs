@@ -75,14 +75,14 @@ input_names!(node_input, sundog_node::Input:
     Gossip Shred RepairResponse RepairRequest Transactions Submit Done Poh Durable Sync Snapshot Serves Stored Vote
     BundleMessages SubmitBundle Notice);
 input_names!(tower_input, sundog_tower::Input:
-    Frozen Dead Duplicate VoteSeen Epoch Announced Forgotten OwnVote CaughtUp Reexecuted Saved);
+    Frozen Dead Duplicate VoteSeen Epoch Announced Dumped OwnVote CaughtUp LedgerReplayed Saved);
 input_names!(votor_input, sundog_votor::Input:
     Epoch Start Pause AbstainThrough Block Parent Vote Certificate Signed Saved);
 input_names!(gossip_input, sundog_gossip::Input:
     Packet PublishVote PublishDuplicate Publish Completed Lowest Root Addresses Stakes);
 input_names!(turbine_input, sundog_turbine::Input:
-    Shred Synced RepairFrom RepairResponse RepairRequest Verified Recovered Own OwnAgain Stored Epoch Peers Root Tip
-    Announced Wanted Forget AskAncestors Choose Fetch SlotTime);
+    Shred Synced RepairFrom RepairResponse RepairRequest Verified Recovered Broadcast Rebroadcast Stored Epoch Peers
+    Root Tip Announced Wanted Forget RequestAncestorHashes Choose Fetch SlotTime);
 
 #[cfg(test)]
 mod tests {

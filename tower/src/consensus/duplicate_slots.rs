@@ -57,7 +57,7 @@ impl DuplicateSlotsTracker {
     /// Asks the node, once, to replace our version of a slot with the duplicate-confirmed one.
     pub(super) fn dump_then_repair(&mut self, (slot, hash): BlockKey, out: &mut Effects<Effect>) {
         if mark(&mut self.to_repair, slot) {
-            out.push(Effect::OtherVersion { slot, hash });
+            out.push(Effect::DumpThenRepair { slot, hash });
         }
     }
 

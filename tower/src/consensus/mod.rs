@@ -168,11 +168,11 @@ impl Consensus {
 
     /// The latest unrooted block that we produced on the fork that ends in `slot`.
     #[must_use]
-    pub fn newest_own(&self, slot: Slot) -> Option<Slot> {
+    pub fn latest_leader_slot(&self, slot: Slot) -> Option<Slot> {
         self.progress.latest_leader_slot(slot)
     }
 
-    /// Whether [our latest block](Self::newest_own) on this fork has propagated, or there is none.
+    /// Whether [our latest block](Self::latest_leader_slot) on this fork has propagated, or there is none.
     #[must_use]
     pub fn is_propagated(&self, slot: Slot) -> bool {
         self.progress.check_leader_slot_propagated(slot).is_ok()
@@ -182,7 +182,7 @@ impl Consensus {
     /// have propagated, unless it is so recent that it may still be on its way.
     #[must_use]
     pub fn may_build(&self, parent: Slot, slot: Slot) -> bool {
-        let Some(ours) = self.newest_own(parent) else {
+        let Some(ours) = self.latest_leader_slot(parent) else {
             return true;
         };
         let is_recent = slot
@@ -199,25 +199,26 @@ impl Consensus {
 
     /// The duplicate-confirmed version of a slot: its bank hash, and its block ID if enough votes agree on one.
     #[must_use]
-    pub fn chosen_version(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
+    pub fn duplicate_confirmed_version(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
         let hash = self.commitment.duplicate_confirmed_hash(slot)?;
         Some((hash, self.commitment.block_id(slot, hash)))
     }
 
-    /// Like [`Self::chosen_version`], for a slot whose block we have stored. `stored_id` is the ID of that block, and
+    /// Like [`Self::duplicate_confirmed_version`], for a slot whose block we have stored. `stored_id` is the ID of that
+    /// block, and
     /// `leader` is the identity that signed it.
     ///
     /// A leader votes for its own block without an ID, so the other voters may fall short of a third. An honest leader
     /// signs only one block, so a node that is stranded counts that vote for the stored one
     /// (protocol/votes.md#duplicates).
     #[must_use]
-    pub fn chosen_version_of_stored(
+    pub fn duplicate_confirmed_version_of_stored(
         &self,
         slot: Slot,
         leader: &Pubkey,
         stored_id: Hash,
     ) -> Option<(Hash, Option<Hash>)> {
-        let (hash, named_id) = self.chosen_version(slot)?;
+        let (hash, named_id) = self.duplicate_confirmed_version(slot)?;
         if named_id.is_some() || !self.is_stranded_below(slot) {
             return Some((hash, named_id));
         }
@@ -254,7 +255,7 @@ impl Consensus {
     }
 
     /// The block IDs in the votes for another bank hash than ours in `slot`. A leader's own vote has the default ID.
-    pub fn rival_votes(&self, slot: Slot) -> impl Iterator<Item = Hash> {
+    pub fn conflicting_block_ids(&self, slot: Slot) -> impl Iterator<Item = Hash> {
         let is_rival = move |hash: &Hash| self.progress.key_of(slot).is_some_and(|(_, ours)| ours != *hash);
         let rivals = self.commitment.versions(slot).filter(is_rival);
         rivals.flat_map(move |hash| self.commitment.voters(slot, hash).map(|(_, block_id)| block_id))
@@ -262,13 +263,13 @@ impl Consensus {
 
     /// The latest duplicate-confirmed slot, whether or not we have its block.
     #[must_use]
-    pub fn newest_chosen(&self) -> Option<Slot> {
+    pub fn latest_duplicate_confirmed_slot(&self) -> Option<Slot> {
         self.commitment.latest_duplicate_confirmed()
     }
 
     /// The latest descendant of `slot` that we have in its duplicate-confirmed version.
     #[must_use]
-    pub fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
+    pub fn latest_duplicate_confirmed_descendant(&self, slot: Slot) -> Option<Slot> {
         let forks = self.progress.forks();
         let is_confirmed = |slot| match self.progress.key_of(slot) {
             Some((_, hash)) => self.commitment.duplicate_confirmed_hash(slot) == Some(hash),

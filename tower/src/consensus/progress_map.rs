@@ -245,7 +245,7 @@ impl ProgressMap {
         let by_lockouts = latest_with_enough.and_then(|voted| self.forks.ancestors(tip).find(|slot| slot <= voted));
 
         // When blocks are rare, every vote can expire before the next one arrives. Fork choice still has those votes.
-        let has_enough_weight = |block| is_enough(self.fork_choice.stake_behind(&block));
+        let has_enough_weight = |block| is_enough(self.fork_choice.stake_voted_subtree(&block));
 
         // Both iterators descend, so the fork is walked only once.
         let mut ancestors = self.forks.ancestors(tip).peekable();
@@ -388,7 +388,7 @@ mod tests {
             progress.insert(T0, &Block { hash, ..block(2, 0) }, None);
             progress.restore_votes((slot(2), hash), &commitment());
 
-            assert_eq!(progress.fork_choice.stake_behind(&(slot(2), hash)), weight);
+            assert_eq!(progress.fork_choice.stake_voted_subtree(&(slot(2), hash)), weight);
             progress.check_invariants(3);
         }
         assert_eq!(progress.fork_choice.best_overall(), key(2));

@@ -12,7 +12,7 @@ impl Consensus {
     /// Routes an input, or returns why it was dropped.
     pub(super) fn route(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) -> Result<(), DropReason> {
         match input {
-            Input::Dead(slot) | Input::Duplicate(slot) | Input::Forgotten { slot, .. } if slot <= self.root() => {
+            Input::Dead(slot) | Input::Duplicate(slot) | Input::Dumped { slot, .. } if slot <= self.root() => {
                 return Err(DropReason::BelowRoot);
             }
             Input::Frozen(block) => {
@@ -40,14 +40,14 @@ impl Consensus {
 
             Input::Dead(slot) => self.on_dead(slot, out)?,
             Input::Duplicate(slot) => self.on_duplicate(now, slot, out)?,
-            Input::Forgotten { slot, proven } => self.on_dumped(now, slot, proven, out)?,
+            Input::Dumped { slot, proven } => self.on_dumped(now, slot, proven, out)?,
 
             Input::OwnVote(vote_state) => self.voting.observe(&vote_state, &self.progress, &mut self.metrics),
             Input::CaughtUp => {
                 self.voting.history.on_caught_up();
                 self.decide(now, out);
             }
-            Input::Reexecuted => {
+            Input::LedgerReplayed => {
                 self.voting.history.on_ledger_replayed();
                 self.decide(now, out);
             }

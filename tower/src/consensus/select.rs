@@ -86,7 +86,7 @@ fn check_switch(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Switch 
         _ => None,
     };
 
-    switch::check(&switch::Question {
+    switch::check(&switch::SwitchQuery {
         parents: &forks.parents(),
         root: forks.root(),
         last_vote: last_vote.slot,

@@ -79,7 +79,7 @@ fn chosen_id(leader: u8, inputs: &[Input]) -> Option<Hash> {
         machine.handle(T0, input.clone(), &mut Vec::new());
     }
     machine
-        .chosen_version_of_stored(slot(LATER), &account(leader), STORED_ID)
+        .duplicate_confirmed_version_of_stored(slot(LATER), &account(leader), STORED_ID)
         .expect("62% voted for it")
         .1
 }

@@ -131,7 +131,7 @@ impl ForkChoice {
     }
 
     /// The stake of voters whose newest vote is this block or a descendant, in lamports.
-    pub(crate) fn stake_behind(&self, key: &BlockKey) -> u64 {
+    pub(crate) fn stake_voted_subtree(&self, key: &BlockKey) -> u64 {
         self.tree.find(key).map_or(0, |id| self.tree.at(id).stake_subtree)
     }
 

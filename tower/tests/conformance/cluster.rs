@@ -266,7 +266,7 @@ impl Cluster {
                 Effect::Reset { slot } => node.reset = slot.get(),
                 Effect::Confirmed { slot, .. } => node.confirmed.push(slot.get()),
                 Effect::Finalized { slot } => node.finalized.push(slot.get()),
-                Effect::OtherVersion { slot, .. } => panic!("there is one version of {slot}"),
+                Effect::DumpThenRepair { slot, .. } => panic!("there is one version of {slot}"),
                 Effect::Abstained { .. } | Effect::Diverged { .. } | Effect::Abandoned { .. } => {}
             }
         }

@@ -216,12 +216,12 @@ fn of_two_versions_with_52_percent_the_one_with_more_votes_is_the_clusters() {
                 out.extend(tell(&mut machine, heard(voter, 1, version.hash, version.block_id)));
             }
         }
-        let told = Effect::OtherVersion {
+        let told = Effect::DumpThenRepair {
             slot: Slot::new(1),
             hash: versions[1].hash,
         };
         assert_eq!(out.contains(&told), is_told, "{out:?}");
-        let chosen = machine.chosen_version(Slot::new(1)).map(|(hash, _)| hash);
+        let chosen = machine.duplicate_confirmed_version(Slot::new(1)).map(|(hash, _)| hash);
         assert_eq!(
             chosen,
             Some(versions[usize::from(is_told)].hash),
@@ -246,11 +246,15 @@ fn the_newest_chosen_block_on_a_slot_is_a_descendant_in_the_version_that_is_here
         }
     }
     tell(&mut machine, heard(0, 4, own(4).hash, own(4).block_id));
-    let newest = |slot| machine.newest_chosen_on(Slot::new(slot)).map(Slot::get);
+    let newest = |slot| {
+        machine
+            .latest_duplicate_confirmed_descendant(Slot::new(slot))
+            .map(Slot::get)
+    };
     assert_eq!([0, 1, 3].map(newest), [Some(5), Some(3), None], "slot 4 has only 50 %");
     tell(&mut machine, heard(0, 7, own(7).hash, own(7).block_id));
     assert_eq!(
-        machine.newest_chosen(),
+        machine.latest_duplicate_confirmed_slot(),
         Some(Slot::new(6)),
         "of all slots, any version counts"
     );
@@ -260,7 +264,7 @@ fn the_newest_chosen_block_on_a_slot_is_a_descendant_in_the_version_that_is_here
 fn after_one_version_was_thrown_away_for_another_it_can_be_told_again() {
     let mut machine = Consensus::new(ConsensusConfig::default(), None, ROOT, None, signer(0));
     let theirs = other(block(1, 0, &[]));
-    let told = Effect::OtherVersion {
+    let told = Effect::DumpThenRepair {
         slot: Slot::new(1),
         hash: theirs.hash,
     };
@@ -275,7 +279,7 @@ fn after_one_version_was_thrown_away_for_another_it_can_be_told_again() {
         assert!(round == 1 || times == 1, "round {round}: {out:?}");
         tell(
             &mut machine,
-            Input::Forgotten {
+            Input::Dumped {
                 slot: Slot::new(1),
                 proven: true,
             },
@@ -294,7 +298,7 @@ fn the_clusters_version_of_the_last_voted_slot_is_built_on_and_voted_past() {
         out.extend(tell(&mut machine, heard(voter, 2, theirs.hash, theirs.block_id)));
     }
     assert!(
-        out.contains(&Effect::OtherVersion {
+        out.contains(&Effect::DumpThenRepair {
             slot: Slot::new(2),
             hash: theirs.hash
         }),
@@ -302,7 +306,7 @@ fn the_clusters_version_of_the_last_voted_slot_is_built_on_and_voted_past() {
     );
     tell(
         &mut machine,
-        Input::Forgotten {
+        Input::Dumped {
             slot: Slot::new(2),
             proven: true,
         },
@@ -330,7 +334,7 @@ fn a_version_that_only_peers_call_the_clusters_frees_from_no_promise() {
     let theirs = other(block(2, 1, &[]));
     tell(
         &mut machine,
-        Input::Forgotten {
+        Input::Dumped {
             slot: Slot::new(2),
             proven: false,
         },
@@ -370,7 +374,7 @@ fn who_is_bound_to_another_version_in_the_slots_of_a_fork_that_was_thrown_away_i
         }
         tell(
             &mut machine,
-            Input::Forgotten {
+            Input::Dumped {
                 slot: Slot::new(2),
                 proven: false,
             },
@@ -407,7 +411,7 @@ fn who_loses_more_of_the_last_votes_fork_knows_less_of_it() {
     for (slot, proven) in [(2, false), (1, true)] {
         tell(
             &mut machine,
-            Input::Forgotten {
+            Input::Dumped {
                 slot: Slot::new(slot),
                 proven,
             },
@@ -497,7 +501,7 @@ fn on_an_own_block_that_too_few_have_nothing_is_voted_for_but_itself() {
         total: 2_000,
     };
     assert_eq!(decided(&machine), (Verdict::Abstain(why), Reset::Heaviest, 2));
-    assert!(!machine.is_propagated(Slot::new(2)) && machine.newest_own(Slot::new(2)) == Some(Slot::new(1)));
+    assert!(!machine.is_propagated(Slot::new(2)) && machine.latest_leader_slot(Slot::new(2)) == Some(Slot::new(1)));
     tell(
         &mut machine,
         Input::Announced {

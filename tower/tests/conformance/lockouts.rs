@@ -37,8 +37,8 @@ fn lockouts_are_as_long_as_in_the_reference() {
         };
         let last = slot(&row["last_locked_out_slot_of_vote_1000"]);
         assert_eq!((vote.slots(), vote.last_locked_out()), (number(&row["lockout"]), last));
-        assert_eq!(vote.binds_at(last), flag(&row["locked_out_at_last"]));
-        assert_eq!(vote.binds_at(last.next()), flag(&row["locked_out_after"]));
+        assert_eq!(vote.is_locked_out_at(last), flag(&row["locked_out_at_last"]));
+        assert_eq!(vote.is_locked_out_at(last.next()), flag(&row["locked_out_after"]));
     }
 }
 
@@ -84,7 +84,9 @@ fn slots_are_locked_out_as_in_the_reference() {
         assert_eq!(recent, flag(&case["is_recent"]), "{case}");
         let voted = votes.votes().iter().any(|vote| vote.slot == candidate);
         assert_eq!(voted, flag(&case["has_voted"]), "{case}");
-        let forbidden = votes.forbidding(candidate, |slot| ancestors.contains(&slot)).is_some();
+        let forbidden = votes
+            .conflicting_lockout(candidate, |slot| ancestors.contains(&slot))
+            .is_some();
         let locked_out = !recent || forbidden;
         assert_eq!(locked_out, flag(&case["is_locked_out"]), "{case}");
     }

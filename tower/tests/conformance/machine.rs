@@ -427,7 +427,7 @@ fn the_clusters_version_of_a_dead_block_is_told_once() {
     }
     assert_eq!(
         out,
-        [Effect::OtherVersion {
+        [Effect::DumpThenRepair {
             slot: Slot::new(2),
             hash: hash_of(2)
         }]

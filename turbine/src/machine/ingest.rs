@@ -177,7 +177,7 @@ impl Turbine {
     }
 
     /// Broadcasts and inserts an FEC set of our own block.
-    pub(super) fn insert_own(&mut self, mut set: FecSet) {
+    pub(super) fn broadcast_and_insert(&mut self, mut set: FecSet) {
         if self.broadcast.is_direct(&self.nodes) {
             self.broadcast.broadcast_unpadded(&mut self.cx, &set, &mut self.nodes);
             // Repair serves only data shreds, so the coding shreds have no further use.

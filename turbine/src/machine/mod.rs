@@ -5,7 +5,7 @@
 mod ingest;
 
 use crate::cluster_nodes::{ClusterNodesCache, tree_cache::TreeCache};
-use crate::serve_repair::{Serve, ServedKind, ShredSource};
+use crate::serve_repair::{ServeRepair, ServedKind, ShredSource};
 use crate::{ArrivalPath, Effect, Input, Metrics, Refusal, RepairKind, Status, TurbineConfig, Versions};
 use crate::{broadcast::BroadcastStage, context::Context, filter::ShredFilter, repair::RepairService};
 use crate::{retransmit::RetransmitStage, sigverify::ShredSigVerifier, window::WindowService};
@@ -30,7 +30,7 @@ pub struct Turbine {
     retransmit: RetransmitStage,
     broadcast: BroadcastStage,
     repair: RepairService,
-    serve_repair: Serve,
+    serve_repair: ServeRepair,
 }
 
 impl Turbine {
@@ -52,7 +52,7 @@ impl Turbine {
             retransmit: RetransmitStage::new(Arc::clone(&signer)),
             broadcast: BroadcastStage::new(false),
             repair: RepairService::new(Arc::clone(&signer), config, [shreds_seed, ancestors_seed, blocks_seed]),
-            serve_repair: Serve::new(signer, source, ping_secret),
+            serve_repair: ServeRepair::new(signer, source, ping_secret),
         }
     }
 
@@ -182,8 +182,8 @@ impl Turbine {
             Input::Shred { bytes, from } => self.receive_shred(bytes, ArrivalPath::Turbine { layer: 0, from })?,
             Input::Verified { id, valid } => self.handle_verified(id, valid == [true]),
             Input::Recovered { id, outcome } => self.insert_recovered(id, outcome),
-            Input::Own { set } => self.insert_own(set),
-            Input::OwnAgain { shreds } => self.broadcast.rebroadcast(cx, shreds, nodes),
+            Input::Broadcast { set } => self.broadcast_and_insert(set),
+            Input::Rebroadcast { shreds } => self.broadcast.rebroadcast(cx, shreds, nodes),
             Input::Stored { shreds } => self.insert_stored(shreds),
             Input::Synced { from, shreds } => {
                 for shred in shreds {
@@ -200,8 +200,8 @@ impl Turbine {
             Input::RepairFrom(slot) => repair.set_first_slot(slot),
             Input::Announced { from, slots } => repair.on_announced(from, &slots),
             Input::Wanted(slots) => repair.set_wanted(slots),
-            Input::AskAncestors(slot) if slot <= window.root() => {}
-            Input::AskAncestors(slot) => repair.request_ancestor_hashes(cx, slot),
+            Input::RequestAncestorHashes(slot) if slot <= window.root() => {}
+            Input::RequestAncestorHashes(slot) => repair.request_ancestor_hashes(cx, slot),
             Input::Fetch(block) if block.slot <= window.root() => {}
             Input::Fetch(block) => {
                 if let Some(leader) = nodes.leader(block.slot) {

@@ -16,7 +16,7 @@ use crate::{
     metrics::{DropReason, Metrics},
     ports::{Effect, RepairKind},
     repair::peers::{RepairPeer, same_host},
-    repair::wire::{AncestorHashes, Ask, Request},
+    repair::wire::{AncestorHashes, RepairType, Request},
     small_map::SmallMap,
 };
 use rand::{Rng as _, SeedableRng as _};
@@ -181,7 +181,7 @@ impl AncestorQueries {
             recipient: to.peer,
             timestamp_ms: now.unix_ms,
             nonce,
-            ask: Ask::AncestorHashes { slot },
+            repair_type: RepairType::AncestorHashes { slot },
         };
         Effect::SendRepair {
             to: to.address,
@@ -357,7 +357,7 @@ mod tests {
             let Ok(Packet::Request(request, _)) = Packet::decode(bytes) else {
                 panic!("it decodes")
             };
-            assert_eq!(request.ask, Ask::AncestorHashes { slot: SLOT });
+            assert_eq!(request.repair_type, RepairType::AncestorHashes { slot: SLOT });
             (to.ip().octets()[3], request.nonce)
         };
         out.iter().map(nonce).collect()

@@ -10,7 +10,7 @@ use crate::{
     metrics::DropReason,
     ports::{Effect, RepairKind},
     repair::peers::{RepairPeers, same_host},
-    repair::wire::{Ask, Proven, Request},
+    repair::wire::{BlockIdResponse, RepairType, Request},
     shredder::SET_LEN,
     small_map::SmallMap,
 };
@@ -38,15 +38,15 @@ const OUTSTANDING_MAX: usize = 64;
 /// A request that we have yet to send.
 #[derive(Clone, Copy)]
 struct Queued {
-    ask: Ask,
+    repair_type: RepairType,
     /// The peer that timed out on this request last, which the retry avoids.
     failed_server: Option<Pubkey>,
 }
 
 impl Queued {
-    const fn new(ask: Ask) -> Self {
+    const fn new(repair_type: RepairType) -> Self {
         Self {
-            ask,
+            repair_type,
             failed_server: None,
         }
     }
@@ -55,14 +55,14 @@ impl Queued {
 /// A request that has no valid response yet.
 #[derive(Clone, Copy)]
 struct Outstanding {
-    ask: Ask,
+    repair_type: RepairType,
     server: Pubkey,
     address: SocketAddr,
     sent_at: Now,
     deadline: Now,
 }
 
-/// What the response to [`Ask::Parent`] has proven about a block.
+/// What the response to [`RepairType::Parent`] has proven about a block.
 #[derive(Clone, Copy)]
 struct ProvenHeader {
     parent: BlockRef,
@@ -100,24 +100,26 @@ pub(crate) struct BlockFetcher {
 
 impl Fetch {
     /// Verifies a response, and queues the requests that it makes possible. Returns whether it was valid.
-    fn accept(&mut self, ask: Ask, response: Bytes) -> bool {
-        match (ask, Proven::decode(&response)) {
-            (Ask::WindowById { index, .. }, _) if ask.answered_by(&response) => self.accept_shred(index, response),
-            (Ask::Parent { block }, Some(Proven::Parent { sets, parent, proof })) => {
+    fn accept(&mut self, repair_type: RepairType, response: Bytes) -> bool {
+        match (repair_type, BlockIdResponse::decode(&response)) {
+            (RepairType::WindowById { index, .. }, _) if repair_type.verify_response(&response) => {
+                self.accept_shred(index, response)
+            }
+            (RepairType::Parent { block }, Some(BlockIdResponse::Parent { sets, parent, proof })) => {
                 let fits_in_slot = (1..=MAX_SHREDS_PER_SLOT / SET_LEN).contains(&sets);
                 if !fits_in_slot || !proves_parent(block.id, parent, sets, &proof) {
                     return false;
                 }
 
                 self.header = Some(ProvenHeader { parent, num_sets: sets });
-                let asks = (0..sets).map(|set| Ask::SetRoot {
+                let repair_types = (0..sets).map(|set| RepairType::SetRoot {
                     block,
                     index: set * SET_LEN,
                 });
-                self.queued.extend(asks.map(Queued::new));
+                self.queued.extend(repair_types.map(Queued::new));
                 true
             }
-            (Ask::SetRoot { block, index }, Some(Proven::SetRoot { root, proof })) => {
+            (RepairType::SetRoot { block, index }, Some(BlockIdResponse::SetRoot { root, proof })) => {
                 let Some(header) = self.header else { return false };
                 let set_number = index / SET_LEN;
                 if !proves_set(block.id, (set_number, header.num_sets), root, &proof) {
@@ -129,8 +131,8 @@ impl Fetch {
                     signed_root: None,
                 };
                 self.sets.insert(set_number, set);
-                let asks = (index..index + SET_LEN).map(|index| Ask::WindowById { block, index });
-                self.queued.extend(asks.map(Queued::new));
+                let repair_types = (index..index + SET_LEN).map(|index| RepairType::WindowById { block, index });
+                self.queued.extend(repair_types.map(Queued::new));
                 true
             }
             _ => false,
@@ -216,7 +218,7 @@ impl BlockFetcher {
             header: None,
             sets: BTreeMap::new(),
             shreds: BTreeMap::new(),
-            queued: VecDeque::from([Queued::new(Ask::Parent { block })]),
+            queued: VecDeque::from([Queued::new(RepairType::Parent { block })]),
             outstanding: SmallMap::default(),
         };
         self.fetches.insert(block, fetch);
@@ -250,7 +252,7 @@ impl BlockFetcher {
             return Err(DropReason::OtherAddress);
         }
 
-        if !fetch.accept(request.ask, response) {
+        if !fetch.accept(request.repair_type, response) {
             // The request stays outstanding until its deadline, so that a malicious peer cannot make us spin.
             peers.record_wrong_response(&request.server);
             return Err(DropReason::WrongAnswer);
@@ -272,13 +274,16 @@ impl BlockFetcher {
             for (_, expired) in fetch.outstanding.remove_if(|_, request| now.reached(request.deadline)) {
                 peers.record_timeout(&expired.server);
                 fetch.queued.push_front(Queued {
-                    ask: expired.ask,
+                    repair_type: expired.repair_type,
                     failed_server: Some(expired.server),
                 });
             }
 
             while fetch.outstanding.len() < OUTSTANDING_MAX
-                && let Some(&Queued { ask, failed_server }) = fetch.queued.front()
+                && let Some(&Queued {
+                    repair_type,
+                    failed_server,
+                }) = fetch.queued.front()
             {
                 let Some(peer) = peers.pick(now, &mut self.rng, block.slot, failed_server) else {
                     break;
@@ -290,7 +295,7 @@ impl BlockFetcher {
 
                 fetch.queued.pop_front();
                 let outstanding = Outstanding {
-                    ask,
+                    repair_type,
                     server: peer.identity,
                     address: peer.address,
                     sent_at: now,
@@ -303,7 +308,7 @@ impl BlockFetcher {
                     recipient: peer.identity,
                     timestamp_ms: now.unix_ms,
                     nonce,
-                    ask,
+                    repair_type,
                 };
                 out.push(Effect::SendRepair {
                     to: peer.address,
@@ -396,10 +401,10 @@ mod tests {
                 };
 
                 let (outline, shreds) = &served[usize::from(request.recipient.to_bytes()[0])];
-                let response = match request.ask {
-                    Ask::WindowById { index, .. } => shreds[index as usize].clone(),
-                    ask => {
-                        let datagram = merkle_proof(outline, ask).unwrap().encode(request.nonce);
+                let response = match request.repair_type {
+                    RepairType::WindowById { index, .. } => shreds[index as usize].clone(),
+                    repair_type => {
+                        let datagram = merkle_proof(outline, repair_type).unwrap().encode(request.nonce);
                         split_shred_response(&datagram).unwrap().0
                     }
                 };

@@ -4,7 +4,7 @@
 //! then all other incomplete slots, from the root upward.
 
 use super::pace::{Due, slot_retry_delay};
-use super::{RepairService, wire::Ask};
+use super::{RepairService, wire::RepairType};
 use crate::window::{WindowService, block::Block};
 use crate::{context::Context, shredder::SET_LEN};
 use std::time::Duration;
@@ -36,8 +36,8 @@ impl RepairService {
 
         let orphan_requests = self.orphan_requests(cx, window);
         let mut budget = self.config.repair_budget.saturating_sub(orphan_requests.len());
-        for ask in orphan_requests {
-            self.send(cx.now, ask, &mut cx.effects);
+        for repair_type in orphan_requests {
+            self.send(cx.now, repair_type, &mut cx.effects);
         }
 
         let mut slots: Vec<Slot> = self
@@ -52,13 +52,13 @@ impl RepairService {
         for per_slot in [self.config.budget_per_slot(), self.config.repair_budget] {
             let mut slots_repaired = 0;
             for &slot in &slots {
-                let asks = self.slot_requests(cx, slot, window, budget.min(per_slot));
-                if !asks.is_empty() {
+                let repair_types = self.slot_requests(cx, slot, window, budget.min(per_slot));
+                if !repair_types.is_empty() {
                     slots_repaired += 1;
                 }
-                budget -= asks.len();
-                for ask in asks {
-                    self.send(cx.now, ask, &mut cx.effects);
+                budget -= repair_types.len();
+                for repair_type in repair_types {
+                    self.send(cx.now, repair_type, &mut cx.effects);
                 }
 
                 if budget == 0 || slots_repaired >= SLOTS_REPAIRED_MAX {
@@ -73,7 +73,7 @@ impl RepairService {
     }
 
     /// The requests for slots that we have no shred of.
-    fn orphan_requests(&mut self, cx: &Context, window: &WindowService) -> Vec<Ask> {
+    fn orphan_requests(&mut self, cx: &Context, window: &WindowService) -> Vec<RepairType> {
         let lowest = self.first_slot.max(window.root().next());
         let wanted = self
             .wanted
@@ -88,23 +88,23 @@ impl RepairService {
             .range(self.first_slot..)
             .filter(|(slot, since)| is_overdue(**slot, **since));
 
-        let mut asks = Vec::new();
+        let mut repair_types = Vec::new();
         for &slot in wanted.chain(orphans.map(|(slot, _)| slot).take(SLOTS_SCANNED_MAX)) {
-            let ask = Ask::Orphan { slot };
-            if !self.may_ask(cx.now, &ask) || asks.contains(&ask) {
+            let repair_type = RepairType::Orphan { slot };
+            if !self.may_ask(cx.now, &repair_type) || repair_types.contains(&repair_type) {
                 continue;
             }
-            if asks.len() >= ORPHAN_REQUESTS_MAX.min(config.repair_budget) {
+            if repair_types.len() >= ORPHAN_REQUESTS_MAX.min(config.repair_budget) {
                 self.metrics.repair_searches_over_budget += 1;
                 break;
             }
-            asks.push(ask);
+            repair_types.push(repair_type);
         }
-        asks
+        repair_types
     }
 
     /// Returns up to `limit` requests for an incomplete slot, and schedules its next round.
-    fn slot_requests(&mut self, cx: &Context, slot: Slot, window: &WindowService, limit: usize) -> Vec<Ask> {
+    fn slot_requests(&mut self, cx: &Context, slot: Slot, window: &WindowService, limit: usize) -> Vec<RepairType> {
         let Some(block) = window.block(slot) else {
             return Vec::new();
         };
@@ -129,25 +129,27 @@ impl RepairService {
             Some(due) => overdue_requests(slot, block, due, backoff.rounds),
             None => Vec::new(),
         };
-        let mut allowed = overdue.into_iter().filter(|ask| self.may_ask(cx.now, ask));
-        let asks: Vec<Ask> = allowed.by_ref().take(limit).collect();
+        let mut allowed = overdue
+            .into_iter()
+            .filter(|repair_type| self.may_ask(cx.now, repair_type));
+        let repair_types: Vec<RepairType> = allowed.by_ref().take(limit).collect();
         let has_more = allowed.next().is_some();
 
         if has_more {
             // The budget cut this round short, so the rest is due at once.
             backoff.retry_at = cx.now;
-        } else if asks.is_empty() || due != Some(Due::All) {
+        } else if repair_types.is_empty() || due != Some(Due::All) {
             backoff.retry_at = cx.now.after(POLL_INTERVAL);
         } else {
             // We have requested all that is missing. The round counts as fruitless until a shred arrives.
             backoff.retry_at = cx.now.after(slot_retry_delay(backoff.fruitless_rounds));
             backoff.fruitless_rounds += 1;
         }
-        if !asks.is_empty() {
+        if !repair_types.is_empty() {
             backoff.rounds = backoff.rounds.wrapping_add(1);
         }
         self.backoffs.insert(slot, backoff);
-        asks
+        repair_types
     }
 
     /// A slot that we have not repaired yet is left to Turbine for a while.
@@ -198,8 +200,8 @@ impl RepairService {
 }
 
 /// The requests for the part of a block that is `due`. Each FEC set gets only as many as it needs to be recovered.
-fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<Ask> {
-    let mut asks = Vec::new();
+fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<RepairType> {
+    let mut repair_types = Vec::new();
     let end = block.unconsumed().end;
     for first in block.unconsumed().step_by(SET_LEN as usize) {
         let index = FecSetIndex::new(first);
@@ -207,7 +209,7 @@ fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<Ask>
             || block
                 .sent_by_tick(index)
                 .is_some_and(|tick| Due::Ticks(tick.into()) <= due);
-        if !is_due || asks.len() >= SHREDS_PER_SLOT_MAX {
+        if !is_due || repair_types.len() >= SHREDS_PER_SLOT_MAX {
             break;
         }
 
@@ -219,19 +221,19 @@ fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<Ask>
         // Some shreds may have reached no peer at all, so each round asks for different ones.
         let already_tried = round as usize * needed % gaps.len().max(1);
         gaps.rotate_left(already_tried);
-        asks.extend(gaps.into_iter().take(needed).map(|index| Ask::Window {
+        repair_types.extend(gaps.into_iter().take(needed).map(|index| RepairType::Window {
             slot,
             index: index.into(),
         }));
     }
-    asks.truncate(SHREDS_PER_SLOT_MAX);
+    repair_types.truncate(SHREDS_PER_SLOT_MAX);
 
     // Without the last shred we do not know how much is missing, so that request goes first.
     if due == Due::All && block.bounds().num_data_shreds().is_none() {
         let index = block.bounds().received().into();
-        asks.insert(0, Ask::Highest { slot, index });
+        repair_types.insert(0, RepairType::Highest { slot, index });
     }
-    asks
+    repair_types
 }
 
 #[cfg(test)]

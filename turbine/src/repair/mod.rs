@@ -24,7 +24,7 @@ use requests::{Attempt, Outstanding};
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::bounded::{BoundedMap, Evict, Recent};
 use sundog_types::{Now, Pubkey, Slot, alpenglow::BlockRef, peer::Peer, rate::Bucket, sign::Sign};
-use wire::{Ask, PING_RESPONSE_BYTES, decode_ping, split_shred_response};
+use wire::{PING_RESPONSE_BYTES, RepairType, decode_ping, split_shred_response};
 
 /// How often repair looks for missing shreds while there is work.
 pub const TICK: Duration = Duration::from_millis(10);
@@ -53,7 +53,7 @@ pub(crate) struct RepairService {
     outstanding: Recent<u32, Outstanding>,
     /// When the response to each nonce is due.
     deadlines: BoundedMap<(Now, u32), ()>,
-    attempts: Recent<Ask, Attempt>,
+    attempts: Recent<RepairType, Attempt>,
     ping_checks: Bucket,
 
     ancestor_hashes: AncestorQueries,

@@ -4,7 +4,7 @@
 //! require the server's IP address, so that guessing a nonce is not enough. The port may differ, because NAT can change
 //! it.
 
-use super::wire::{Ask, Request, encode_pong};
+use super::wire::{RepairType, Request, encode_pong};
 use super::{RepairService, pace::request_retry_delay, peers::same_host};
 use crate::{DropReason, Effect, RepairKind};
 use bytes::Bytes;
@@ -22,7 +22,7 @@ const ATTEMPT_TTL: Duration = Duration::from_secs(5);
 
 /// A request that can still be answered.
 pub(super) struct Outstanding {
-    ask: Ask,
+    repair_type: RepairType,
     /// An orphan request gets several responses.
     responses_left: u8,
     server: Pubkey,
@@ -31,7 +31,7 @@ pub(super) struct Outstanding {
 
 impl Outstanding {
     fn is_unanswered(&self) -> bool {
-        self.responses_left == self.ask.answers()
+        self.responses_left == self.repair_type.answers()
     }
 }
 
@@ -44,18 +44,18 @@ pub(super) struct Attempt {
 
 impl RepairService {
     /// Whether the retry delay of our last identical request, if any, has passed.
-    pub(super) fn may_ask(&self, now: Now, ask: &Ask) -> bool {
+    pub(super) fn may_ask(&self, now: Now, repair_type: &RepairType) -> bool {
         self.attempts
-            .get(ask)
+            .get(repair_type)
             .is_none_or(|(_, attempt)| now.reached(attempt.retry_at))
     }
 
     /// Sends a request, if possible to another peer than last time.
-    pub(super) fn send(&mut self, now: Now, ask: Ask, out: &mut Vec<Effect>) {
-        let previous = self.attempts.get(&ask);
+    pub(super) fn send(&mut self, now: Now, repair_type: RepairType, out: &mut Vec<Effect>) {
+        let previous = self.attempts.get(&repair_type);
         let retries = previous.map_or(0, |(_, attempt)| attempt.retries + 1);
         let previous_server = previous.map(|(_, attempt)| attempt.server);
-        let Some(peer) = self.peers.pick(now, &mut self.rng, ask.slot(), previous_server) else {
+        let Some(peer) = self.peers.pick(now, &mut self.rng, repair_type.slot(), previous_server) else {
             return;
         };
         let server = peer.identity;
@@ -66,8 +66,8 @@ impl RepairService {
             nonce = self.rng.r#gen();
         }
         let outstanding = Outstanding {
-            ask,
-            responses_left: ask.answers(),
+            repair_type,
+            responses_left: repair_type.answers(),
             server,
             address,
         };
@@ -84,7 +84,7 @@ impl RepairService {
             retries,
             server,
         };
-        self.attempts.note(now, ask, attempt);
+        self.attempts.note(now, repair_type, attempt);
 
         let sender = self.signer.identity();
         let request = Request {
@@ -92,14 +92,14 @@ impl RepairService {
             recipient: server,
             timestamp_ms: now.unix_ms,
             nonce,
-            ask,
+            repair_type,
         };
-        let kind = match ask {
-            Ask::Window { .. } => RepairKind::Window,
-            Ask::Highest { .. } => RepairKind::Highest,
-            Ask::Orphan { .. } => RepairKind::Orphan,
-            Ask::AncestorHashes { .. } => RepairKind::Ancestors,
-            Ask::Parent { .. } | Ask::SetRoot { .. } | Ask::WindowById { .. } => RepairKind::ById,
+        let kind = match repair_type {
+            RepairType::Window { .. } => RepairKind::Window,
+            RepairType::Highest { .. } => RepairKind::Highest,
+            RepairType::Orphan { .. } => RepairKind::Orphan,
+            RepairType::AncestorHashes { .. } => RepairKind::Ancestors,
+            RepairType::Parent { .. } | RepairType::SetRoot { .. } | RepairType::WindowById { .. } => RepairKind::ById,
         };
         out.push(Effect::SendRepair {
             to: address,
@@ -122,7 +122,7 @@ impl RepairService {
         }
 
         let server = request.server;
-        if !request.ask.answered_by(shred) {
+        if !request.repair_type.verify_response(shred) {
             self.peers.record_wrong_response(&server);
             return Err(DropReason::WrongAnswer);
         }
@@ -143,13 +143,17 @@ impl RepairService {
         self.peers.record_wrong_block(now, server, slot);
 
         // Any of these requests could have brought the shred.
-        let highest = Ask::Highest { slot, index: 0 }..=Ask::Highest { slot, index: u64::MAX };
-        let mut asks: Vec<Ask> = self.attempts.range(highest).map(|(ask, _)| *ask).collect();
+        let highest = RepairType::Highest { slot, index: 0 }..=RepairType::Highest { slot, index: u64::MAX };
+        let mut repair_types: Vec<RepairType> = self
+            .attempts
+            .range(highest)
+            .map(|(repair_type, _)| *repair_type)
+            .collect();
         let index = shred.index.get().into();
-        asks.extend([Ask::Window { slot, index }, Ask::Orphan { slot }]);
+        repair_types.extend([RepairType::Window { slot, index }, RepairType::Orphan { slot }]);
 
-        for ask in asks {
-            if let Some((_, attempt)) = self.attempts.get_mut(&ask)
+        for repair_type in repair_types {
+            if let Some((_, attempt)) = self.attempts.get_mut(&repair_type)
                 && attempt.server == server
             {
                 attempt.retry_at = now;
@@ -174,10 +178,10 @@ impl RepairService {
         self.outstanding.retain(|_, request| {
             let was_dropped = request.server == ping.from && request.is_unanswered();
             if was_dropped
-                && let Some((_, attempt)) = self.attempts.get(&request.ask)
+                && let Some((_, attempt)) = self.attempts.get(&request.repair_type)
                 && attempt.server == ping.from
             {
-                self.attempts.remove(&request.ask);
+                self.attempts.remove(&request.repair_type);
             }
             !was_dropped
         });
@@ -254,8 +258,8 @@ mod tests {
         repair
     }
 
-    fn window(index: u64) -> Ask {
-        Ask::Window {
+    fn window(index: u64) -> RepairType {
+        RepairType::Window {
             slot: Slot::new(1),
             index,
         }
@@ -265,9 +269,9 @@ mod tests {
         Duration::from_millis(ms)
     }
 
-    fn send_with_nonce(repair: &mut RepairService, now: Now, ask: Ask) -> Option<(SocketAddr, u32)> {
+    fn send_with_nonce(repair: &mut RepairService, now: Now, repair_type: RepairType) -> Option<(SocketAddr, u32)> {
         let mut out = Vec::new();
-        repair.send(now, ask, &mut out);
+        repair.send(now, repair_type, &mut out);
         match out.pop() {
             Some(Effect::SendRepair { to, bytes, .. }) => {
                 Some((to, u32::from_le_bytes(bytes[140..144].try_into().unwrap())))
@@ -276,8 +280,8 @@ mod tests {
         }
     }
 
-    fn send(repair: &mut RepairService, now: Now, ask: Ask) -> Option<SocketAddr> {
-        send_with_nonce(repair, now, ask).map(|(to, _)| to)
+    fn send(repair: &mut RepairService, now: Now, repair_type: RepairType) -> Option<SocketAddr> {
+        send_with_nonce(repair, now, repair_type).map(|(to, _)| to)
     }
 
     /// The headers by which a response is matched to its request: slot 1 and this index.
@@ -380,7 +384,7 @@ mod tests {
     #[test]
     fn orphan_request_accepts_eleven_responses() {
         let mut repair = repair(&[peer(1, 1)]);
-        let (to, nonce) = send_with_nonce(&mut repair, NOW, Ask::Orphan { slot: Slot::new(5) }).unwrap();
+        let (to, nonce) = send_with_nonce(&mut repair, NOW, RepairType::Orphan { slot: Slot::new(5) }).unwrap();
         for index in 0..11 {
             assert!(
                 repair
@@ -429,13 +433,13 @@ mod tests {
             ..peer(1, 1)
         };
         let mut repair = repair(&[known]);
-        let ask = window(1);
-        assert!(send(&mut repair, NOW, ask).is_some());
+        let repair_type = window(1);
+        assert!(send(&mut repair, NOW, repair_type).is_some());
         let ping = Ping::new([3; 32], &server);
         assert_eq!(repair.pong(NOW, address(2), &ping), Err(DropReason::UnaskedPing));
         let forged = Ping { token: [4; 32], ..ping };
         assert_eq!(repair.pong(NOW, address(1), &forged), Err(DropReason::BadPing));
-        assert!(!repair.may_ask(NOW, &ask));
+        assert!(!repair.may_ask(NOW, &repair_type));
         while repair.pong(NOW, address(1), &forged) != Err(DropReason::PingBudget) {}
         let now = NOW.after(ms(2));
         assert!(
@@ -444,7 +448,7 @@ mod tests {
         );
         let now = NOW.after(ms(4));
         assert!(repair.pong(now, address(1), &ping).is_ok());
-        assert!(repair.may_ask(now, &ask));
+        assert!(repair.may_ask(now, &repair_type));
         assert_eq!(
             repair.pong(now, address(1), &ping),
             Err(DropReason::UnaskedPing),

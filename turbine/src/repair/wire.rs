@@ -30,7 +30,7 @@ const NONCE_BYTES: usize = 4;
 
 /// What a repair request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Ask {
+pub enum RepairType {
     /// The data shred at this index, which has 64 bits on the wire.
     Window { slot: Slot, index: u64 },
     /// The data shred with the highest index held, if that is at least `index`.
@@ -47,7 +47,7 @@ pub enum Ask {
     WindowById { block: BlockRef, index: u32 },
 }
 
-impl Ask {
+impl RepairType {
     /// The slot that the request is about.
     #[must_use]
     pub const fn slot(&self) -> Slot {
@@ -72,7 +72,7 @@ impl Ask {
     /// Whether a shred (without its nonce) answers this request. Only slot and index are compared, at their fixed
     /// offsets, as in Agave.
     #[must_use]
-    pub fn answered_by(&self, shred: &[u8]) -> bool {
+    pub fn verify_response(&self, shred: &[u8]) -> bool {
         let mut fields = Reader::new(shred.get(SHRED_SLOT_OFFSET..).unwrap_or_default());
         let slot = fields.u64().ok().map(Slot::new);
         let index = fields.u32().ok().map(u64::from);
@@ -116,7 +116,7 @@ pub struct Request {
     pub timestamp_ms: u64,
     /// Returned with the response.
     pub nonce: u32,
-    pub ask: Ask,
+    pub repair_type: RepairType,
 }
 
 impl Request {
@@ -128,16 +128,23 @@ impl Request {
             recipient,
             timestamp_ms,
             nonce,
-            ask,
+            repair_type,
         } = self;
-        let head = (ask.tag(), sender, recipient, timestamp_ms, nonce, ask.slot());
+        let head = (
+            repair_type.tag(),
+            sender,
+            recipient,
+            timestamp_ms,
+            nonce,
+            repair_type.slot(),
+        );
         let mut bytes = bincode::serialize(&head).expect("numbers and keys");
-        match ask {
-            Ask::Window { index, .. } | Ask::Highest { index, .. } => bytes.extend(index.to_le_bytes()),
-            Ask::Orphan { .. } | Ask::AncestorHashes { .. } => {}
-            Ask::Parent { block } => bytes.extend(block.id.to_bytes()),
-            Ask::SetRoot { block, index } => bytes.extend([block.id.as_ref(), &index.to_le_bytes()].concat()),
-            Ask::WindowById { block, index } => bytes.extend([&index.to_le_bytes(), block.id.as_ref()].concat()),
+        match repair_type {
+            RepairType::Window { index, .. } | RepairType::Highest { index, .. } => bytes.extend(index.to_le_bytes()),
+            RepairType::Orphan { .. } | RepairType::AncestorHashes { .. } => {}
+            RepairType::Parent { block } => bytes.extend(block.id.to_bytes()),
+            RepairType::SetRoot { block, index } => bytes.extend([block.id.as_ref(), &index.to_le_bytes()].concat()),
+            RepairType::WindowById { block, index } => bytes.extend([&index.to_le_bytes(), block.id.as_ref()].concat()),
         }
 
         // On the wire, the signature sits between the tag and the other fields.
@@ -149,10 +156,10 @@ impl Request {
 
 /// Encodes a ping that is sent in place of the response to a request.
 #[must_use]
-pub fn encode_ping(ping: &Ping, ask: Ask) -> Bytes {
-    let tag = match ask {
-        Ask::AncestorHashes { .. } => 1,
-        Ask::Parent { .. } | Ask::SetRoot { .. } => BY_ID_PING_TAG,
+pub fn encode_ping(ping: &Ping, repair_type: RepairType) -> Bytes {
+    let tag = match repair_type {
+        RepairType::AncestorHashes { .. } => 1,
+        RepairType::Parent { .. } | RepairType::SetRoot { .. } => BY_ID_PING_TAG,
         _ => 0,
     };
     encode_ping_pong(tag, &ping.from, &ping.token, &ping.signature)
@@ -216,31 +223,31 @@ impl Packet {
         let timestamp_ms = reader.u64()?;
         let nonce = reader.u32()?;
         let slot = Slot::new(reader.u64()?);
-        let ask = match tag {
-            8 => Ask::Window {
+        let repair_type = match tag {
+            8 => RepairType::Window {
                 slot,
                 index: reader.u64()?,
             },
-            9 => Ask::Highest {
+            9 => RepairType::Highest {
                 slot,
                 index: reader.u64()?,
             },
-            10 => Ask::Orphan { slot },
-            11 => Ask::AncestorHashes { slot },
-            12 => Ask::Parent {
+            10 => RepairType::Orphan { slot },
+            11 => RepairType::AncestorHashes { slot },
+            12 => RepairType::Parent {
                 block: BlockRef {
                     slot,
                     id: reader.hash()?,
                 },
             },
-            13 => Ask::SetRoot {
+            13 => RepairType::SetRoot {
                 block: BlockRef {
                     slot,
                     id: reader.hash()?,
                 },
                 index: reader.u32()?,
             },
-            14 => Ask::WindowById {
+            14 => RepairType::WindowById {
                 index: reader.u32()?,
                 block: BlockRef {
                     slot,
@@ -256,7 +263,7 @@ impl Packet {
             recipient,
             timestamp_ms,
             nonce,
-            ask,
+            repair_type,
         };
         Ok(Self::Request(request, signature))
     }
@@ -319,7 +326,7 @@ pub fn split_shred_response(bytes: &Bytes) -> Option<(Bytes, u32)> {
     Some((bytes.slice_ref(shred), u32::from_le_bytes(*nonce)))
 }
 
-/// The response to [`Ask::AncestorHashes`]: bank hashes from a slot downward.
+/// The response to [`RepairType::AncestorHashes`]: bank hashes from a slot downward.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AncestorHashes {
     /// Slots with their bank hashes, at most [`ANCESTORS_MAX`].
@@ -357,18 +364,18 @@ impl AncestorHashes {
 
 /// A server's response about a block id, with the Merkle proof that ties it to that id.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Proven {
-    /// The response to [`Ask::Parent`].
+pub enum BlockIdResponse {
+    /// The response to [`RepairType::Parent`].
     Parent {
         sets: u32,
         parent: BlockRef,
         proof: Vec<u8>,
     },
-    /// The response to [`Ask::SetRoot`].
+    /// The response to [`RepairType::SetRoot`].
     SetRoot { root: RootPrefix, proof: Vec<u8> },
 }
 
-impl Proven {
+impl BlockIdResponse {
     /// Encodes it as one datagram.
     #[must_use]
     pub fn encode(&self, nonce: u32) -> Bytes {
@@ -431,36 +438,36 @@ mod tests {
     use solana_keypair::Keypair;
     use sundog_types::{ping::pong_hash, sign::Identity};
 
-    fn asks() -> impl Strategy<Value = Ask> {
+    fn repair_types() -> impl Strategy<Value = RepairType> {
         (any::<u64>(), any::<u64>(), 0..4).prop_map(|(slot, index, kind)| {
             let slot = Slot::new(slot);
             match kind {
-                0 => Ask::Window { slot, index },
-                1 => Ask::Highest { slot, index },
-                2 => Ask::Orphan { slot },
-                _ => Ask::AncestorHashes { slot },
+                0 => RepairType::Window { slot, index },
+                1 => RepairType::Highest { slot, index },
+                2 => RepairType::Orphan { slot },
+                _ => RepairType::AncestorHashes { slot },
             }
         })
     }
 
-    fn request(ask: Ask, sender: &Identity) -> Request {
+    fn request(repair_type: RepairType, sender: &Identity) -> Request {
         let recipient = Pubkey::from([9; 32]);
         Request {
             sender: sender.identity(),
             recipient,
             timestamp_ms: 1_000,
             nonce: 7,
-            ask,
+            repair_type,
         }
     }
 
     proptest! {
         #[test]
         fn request_round_trips_and_fails_if_truncated_or_corrupted(
-            ask in asks(), cut in 0_usize..160, flip in 0_usize..152 * 8,
+            repair_type in repair_types(), cut in 0_usize..160, flip in 0_usize..152 * 8,
         ) {
             let sender = Identity::new(Keypair::new_from_array([3; 32]));
-            let request = request(ask, &sender);
+            let request = request(repair_type, &sender);
             let bytes = request.sign(&sender);
             let packet = Packet::decode(&bytes).unwrap();
             prop_assert!(matches!(packet, Packet::Request(back, _) if back == request));
@@ -490,7 +497,7 @@ mod tests {
                 let _ = decode_ping(&bytes);
                 let _ = AncestorHashes::decode(&bytes);
                 let _ = split_shred_response(&bytes.clone().into());
-                let _ = Ask::Orphan { slot: Slot::new(1) }.answered_by(&bytes);
+                let _ = RepairType::Orphan { slot: Slot::new(1) }.verify_response(&bytes);
             }
         }
 
@@ -508,7 +515,8 @@ mod tests {
         let client = Identity::new(Keypair::new_from_array([2; 32]));
         let ping = Ping::new([5; 32], &server);
         let slot = Slot::new(1);
-        let pings = [Ask::Orphan { slot }, Ask::AncestorHashes { slot }].map(|ask| encode_ping(&ping, ask));
+        let pings = [RepairType::Orphan { slot }, RepairType::AncestorHashes { slot }]
+            .map(|repair_type| encode_ping(&ping, repair_type));
         assert_ne!(pings[0], pings[1]);
         for bytes in pings {
             assert_eq!((bytes.len(), decode_ping(&bytes)), (PING_RESPONSE_BYTES, Some(ping)));

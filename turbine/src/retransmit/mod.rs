@@ -5,7 +5,7 @@
 
 mod deduper;
 
-use crate::metrics::{DropReason, SendKind, TreePlace};
+use crate::metrics::{DropReason, SendKind, TreeLayer};
 use crate::{cluster_nodes::ClusterNodesCache, context::Context, set_id::SetId};
 pub(crate) use deduper::BYTES_MAX;
 use deduper::{SETS_MAX, SLOTS_MAX, ShredDeduper};
@@ -61,8 +61,8 @@ impl RetransmitStage {
             return 0;
         };
         if kind == SendKind::Retransmit {
-            let layer = usize::from(root_distance).min(TreePlace::COUNT - 1);
-            cx.metrics.received_by_place[TreePlace::ALL[layer]] += 1;
+            let layer = usize::from(root_distance).min(TreeLayer::COUNT - 1);
+            cx.metrics.received_by_place[TreeLayer::ALL[layer]] += 1;
         }
 
         let set = SetId::of(shred.view());

@@ -10,7 +10,7 @@ mod quota;
 
 use crate::metrics::DropReason;
 use crate::repair::wire::{
-    ANCESTORS_MAX, AncestorHashes, Ask, ORPHAN_RESPONSES_MAX, Packet, Proven, Request, encode_ping,
+    ANCESTORS_MAX, AncestorHashes, BlockIdResponse, ORPHAN_RESPONSES_MAX, Packet, RepairType, Request, encode_ping,
     encode_shred_response,
 };
 use bytes::Bytes;
@@ -21,7 +21,7 @@ use sundog_types::{
     alpenglow::{BlockRef, Outline, prefix},
     compact::{CompactCollect, CompactSort},
     peer::Peer,
-    ping::{AddressProofs, AddressStatus, Ping, PingPause, Place},
+    ping::{AddressProofs, AddressStatus, NodeAddress, Ping, PingPause},
     rate::Rate,
     shred::{SHREDS_PER_KIND, variant::DATA_SHRED_SIZE},
     sign::Sign,
@@ -105,21 +105,20 @@ const fn rate(per_second: u32) -> Rate {
 }
 
 /// The repair server.
-#[doc(alias = "ServeRepair")]
-pub struct Serve {
+pub struct ServeRepair {
     signer: Arc<dyn Sign>,
     source: Arc<dyn ShredSource>,
     ping_cache: AddressProofs,
     staked: BTreeSet<Pubkey>,
     /// Response bytes, by identity and address.
-    byte_quota: Quota<Place>,
+    byte_quota: Quota<NodeAddress>,
     /// Signature checks for verified peers.
-    verified_quota: Quota<Place>,
+    verified_quota: Quota<NodeAddress>,
     /// Signature checks for everyone else.
     unverified_quota: Quota<SocketAddr>,
 }
 
-impl Serve {
+impl ServeRepair {
     /// A server that reads from `source` and derives its ping tokens from `secret`.
     #[must_use]
     pub fn new(signer: Arc<dyn Sign>, source: Arc<dyn ShredSource>, secret: [u8; 32]) -> Self {
@@ -195,7 +194,7 @@ impl Serve {
     fn serve_and_ping(
         &mut self,
         now: Now,
-        peer: Place,
+        peer: NodeAddress,
         staked: bool,
         request: &Request,
     ) -> Result<Responses, DropReason> {
@@ -215,7 +214,7 @@ impl Serve {
         // Verified peers are pinged too, before their pong expires, so that their service is not interrupted.
         let ping = Ping::new(self.ping_cache.ping(now, peer), &*self.signer);
         let mut responses = responses.unwrap_or_default();
-        responses.push((encode_ping(&ping, request.ask), ServedKind::Ping));
+        responses.push((encode_ping(&ping, request.repair_type), ServedKind::Ping));
         Ok(responses)
     }
 
@@ -224,11 +223,11 @@ impl Serve {
     fn serve_within_quota(
         &mut self,
         now: Now,
-        peer: Place,
+        peer: NodeAddress,
         staked: bool,
         request: &Request,
     ) -> Result<Responses, DropReason> {
-        let charged = u32::from(request.ask.answers()) * SHRED_RESPONSE_BYTES;
+        let charged = u32::from(request.repair_type.answers()) * SHRED_RESPONSE_BYTES;
         if !self.byte_quota.take(now, peer, staked, charged) {
             return Err(DropReason::AnswerBudget);
         }
@@ -236,8 +235,7 @@ impl Serve {
         let responses = self.read_responses(request);
         let size: usize = responses.iter().map(|(bytes, _)| bytes.len()).sum();
         let used = (size as u32).max(SHRED_RESPONSE_BYTES);
-        self.byte_quota
-            .give_back(now, peer, staked, charged.saturating_sub(used));
+        self.byte_quota.refund(now, peer, staked, charged.saturating_sub(used));
 
         if responses.is_empty() {
             return Err(DropReason::NotHeld);
@@ -247,8 +245,8 @@ impl Serve {
 
     /// Reads the responses to a request from the ledger. The list is empty if we do not have what it asks for.
     fn read_responses(&self, request: &Request) -> Responses {
-        let shreds: Vec<Bytes> = match request.ask {
-            Ask::Window { slot, index } => {
+        let shreds: Vec<Bytes> = match request.repair_type {
+            RepairType::Window { slot, index } => {
                 let Ok(index) = u32::try_from(index) else {
                     return Vec::new();
                 };
@@ -257,26 +255,26 @@ impl Serve {
                     .into_iter()
                     .collect()
             }
-            Ask::Highest { slot, .. } => match self.source.highest_data_shred(slot) {
-                Some(shred) if request.ask.answered_by(&shred) => vec![shred],
+            RepairType::Highest { slot, .. } => match self.source.highest_data_shred(slot) {
+                Some(shred) if request.repair_type.verify_response(&shred) => vec![shred],
                 _ => Vec::new(),
             },
-            Ask::Orphan { slot } => self.orphan_shreds(slot),
-            Ask::WindowById { block, index } => self
+            RepairType::Orphan { slot } => self.orphan_shreds(slot),
+            RepairType::WindowById { block, index } => self
                 .source
                 .shred_by_id(block, ShredIndex::new(index))
                 .into_iter()
                 .collect(),
-            Ask::Parent { block } | Ask::SetRoot { block, .. } => {
+            RepairType::Parent { block } | RepairType::SetRoot { block, .. } => {
                 let Some(outline) = self.source.outline(block) else {
                     return Vec::new();
                 };
-                let Some(proof) = merkle_proof(&outline, request.ask) else {
+                let Some(proof) = merkle_proof(&outline, request.repair_type) else {
                     return Vec::new();
                 };
                 return vec![(proof.encode(request.nonce), ServedKind::Proof)];
             }
-            Ask::AncestorHashes { slot } => {
+            RepairType::AncestorHashes { slot } => {
                 let mut hashes = self.source.ancestor_hashes(slot).unwrap_or_default();
                 hashes.truncate(ANCESTORS_MAX);
                 let response = AncestorHashes {
@@ -308,11 +306,11 @@ impl Serve {
     }
 }
 
-/// The Merkle proof that ties an FEC set to an Alpenglow block id, or for any other `ask`, the block's parent.
-pub(crate) fn merkle_proof(outline: &Outline, ask: Ask) -> Option<Proven> {
-    let Ask::SetRoot { index, .. } = ask else {
+/// The Merkle proof that ties an FEC set to an Alpenglow block id, or for any other `repair_type`, the block's parent.
+pub(crate) fn merkle_proof(outline: &Outline, repair_type: RepairType) -> Option<BlockIdResponse> {
+    let RepairType::SetRoot { index, .. } = repair_type else {
         let sets = outline.roots.len();
-        return Some(Proven::Parent {
+        return Some(BlockIdResponse::Parent {
             sets: sets as u32,
             parent: outline.parent,
             proof: outline.proof(sets),
@@ -324,7 +322,7 @@ pub(crate) fn merkle_proof(outline: &Outline, ask: Ask) -> Option<Proven> {
     }
     let set = index as usize / SHREDS_PER_KIND;
     let root = outline.roots.get(set)?;
-    Some(Proven::SetRoot {
+    Some(BlockIdResponse::SetRoot {
         root: prefix(root),
         proof: outline.proof(set),
     })
@@ -372,7 +370,7 @@ mod tests {
     }
 
     struct Pair {
-        server: Serve,
+        server: ServeRepair,
         me: Arc<Identity>,
         client: Identity,
         from: SocketAddr,
@@ -383,7 +381,7 @@ mod tests {
         fn new() -> Self {
             let me = Arc::new(Identity::new(Keypair::new_from_array([1; 32])));
             Self {
-                server: Serve::new(Arc::clone(&me) as Arc<dyn Sign>, Arc::new(MockLedger), [3; 32]),
+                server: ServeRepair::new(Arc::clone(&me) as Arc<dyn Sign>, Arc::new(MockLedger), [3; 32]),
                 me,
                 client: Identity::new(Keypair::new_from_array([2; 32])),
                 from: SocketAddr::from(([127, 0, 0, 1], 7)),
@@ -394,31 +392,31 @@ mod tests {
             }
         }
 
-        fn request(&self, ask: Ask) -> Bytes {
+        fn request(&self, repair_type: RepairType) -> Bytes {
             Request {
                 sender: self.client.identity(),
                 recipient: self.me.identity(),
                 timestamp_ms: self.now.unix_ms,
                 nonce: 77,
-                ask,
+                repair_type,
             }
             .sign(&self.client)
         }
 
-        fn ask(&mut self, ask: Ask) -> Result<Vec<(Bytes, ServedKind)>, DropReason> {
-            let bytes = self.request(ask);
+        fn ask(&mut self, repair_type: RepairType) -> Result<Vec<(Bytes, ServedKind)>, DropReason> {
+            let bytes = self.request(repair_type);
             self.server.answer(self.now, self.from, &bytes)
         }
 
         fn complete_ping_check(&mut self) {
-            let answer = self.ask(Ask::Orphan { slot: Slot::new(1) }).unwrap();
+            let answer = self.ask(RepairType::Orphan { slot: Slot::new(1) }).unwrap();
             let ping = decode_ping(&answer[0].0).unwrap();
             let pong = encode_pong(&Pong::answer(&ping.token, &self.client));
             assert_eq!(self.server.answer(self.now, self.from, &pong), Ok(Vec::new()));
         }
 
-        fn indexes(&mut self, ask: Ask) -> Vec<(u64, u32)> {
-            let responses = self.ask(ask).unwrap_or_default();
+        fn indexes(&mut self, repair_type: RepairType) -> Vec<(u64, u32)> {
+            let responses = self.ask(repair_type).unwrap_or_default();
             let slot_and_index = |(bytes, _): &(Bytes, ServedKind)| {
                 assert_eq!(bytes[bytes.len() - 4..], 77_u32.to_le_bytes());
                 let slot = u64::from_le_bytes(bytes[65..73].try_into().unwrap());
@@ -431,19 +429,23 @@ mod tests {
     #[test]
     fn unverified_peer_gets_only_a_ping_shorter_than_its_request() {
         let slot = Slot::new(5);
-        for ask in [
-            Ask::Window { slot, index: 1 },
-            Ask::Highest { slot, index: 0 },
-            Ask::Orphan { slot },
-            Ask::AncestorHashes { slot },
+        for repair_type in [
+            RepairType::Window { slot, index: 1 },
+            RepairType::Highest { slot, index: 0 },
+            RepairType::Orphan { slot },
+            RepairType::AncestorHashes { slot },
         ] {
             let mut pair = Pair::new();
-            let answer = pair.ask(ask).unwrap();
+            let answer = pair.ask(repair_type).unwrap();
             let [(bytes, ServedKind::Ping)] = &answer[..] else {
                 panic!("one ping, not {answer:?}")
             };
-            assert!(bytes.len() < pair.request(ask).len());
-            assert_eq!(pair.ask(ask), Err(DropReason::Unproven), "not pinged again at once");
+            assert!(bytes.len() < pair.request(repair_type).len());
+            assert_eq!(
+                pair.ask(repair_type),
+                Err(DropReason::Unproven),
+                "not pinged again at once"
+            );
         }
     }
 
@@ -451,7 +453,7 @@ mod tests {
     fn pong_that_claims_a_staked_identity_uses_the_unstaked_quota() {
         let mut pair = Pair::new();
         pair.server.staked.insert(pair.client.identity());
-        let ping = decode_ping(&pair.ask(Ask::Orphan { slot: Slot::new(1) }).unwrap()[0].0).unwrap();
+        let ping = decode_ping(&pair.ask(RepairType::Orphan { slot: Slot::new(1) }).unwrap()[0].0).unwrap();
 
         // Use up the quota for unstaked peers.
         let other = (pair.me.identity(), pair.from);
@@ -470,18 +472,27 @@ mod tests {
         let mut pair = Pair::new();
         pair.complete_ping_check();
         let slot = Slot::new(5);
-        assert_eq!(pair.indexes(Ask::Window { slot, index: 3 }), [(5, 3)]);
-        assert_eq!(pair.ask(Ask::Window { slot, index: 10 }), Err(DropReason::NotHeld));
+        assert_eq!(pair.indexes(RepairType::Window { slot, index: 3 }), [(5, 3)]);
         assert_eq!(
-            pair.ask(Ask::Window { slot, index: u64::MAX }),
+            pair.ask(RepairType::Window { slot, index: 10 }),
             Err(DropReason::NotHeld)
         );
-        assert_eq!(pair.indexes(Ask::Highest { slot, index: 9 }), [(5, 9)]);
-        assert_eq!(pair.ask(Ask::Highest { slot, index: 10 }), Err(DropReason::NotHeld));
-        assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(2) }), [(2, 9), (1, 9)]);
-        assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(20) }).len(), 11);
+        assert_eq!(
+            pair.ask(RepairType::Window { slot, index: u64::MAX }),
+            Err(DropReason::NotHeld)
+        );
+        assert_eq!(pair.indexes(RepairType::Highest { slot, index: 9 }), [(5, 9)]);
+        assert_eq!(
+            pair.ask(RepairType::Highest { slot, index: 10 }),
+            Err(DropReason::NotHeld)
+        );
+        assert_eq!(
+            pair.indexes(RepairType::Orphan { slot: Slot::new(2) }),
+            [(2, 9), (1, 9)]
+        );
+        assert_eq!(pair.indexes(RepairType::Orphan { slot: Slot::new(20) }).len(), 11);
         for (slot, count) in [(5, 0), (3, ANCESTORS_MAX)] {
-            let responses = pair.ask(Ask::AncestorHashes { slot: Slot::new(slot) }).unwrap();
+            let responses = pair.ask(RepairType::AncestorHashes { slot: Slot::new(slot) }).unwrap();
             let [(bytes, ServedKind::Ancestors)] = &responses[..] else {
                 panic!("one list, not {responses:?}")
             };
@@ -497,7 +508,7 @@ mod tests {
         let kinds_at = |pair: &mut Pair, ms| {
             pair.now = start.after(Duration::from_millis(ms));
             let responses = pair
-                .ask(Ask::Window {
+                .ask(RepairType::Window {
                     slot: Slot::new(5),
                     index: 3,
                 })
@@ -517,18 +528,18 @@ mod tests {
     #[test]
     fn a_pong_counts_only_from_the_address_that_was_pinged() {
         let mut pair = Pair::new();
-        let ask = Ask::Window {
+        let repair_type = RepairType::Window {
             slot: Slot::new(5),
             index: 0,
         };
-        let answer = pair.ask(ask).unwrap();
+        let answer = pair.ask(repair_type).unwrap();
         let pong = encode_pong(&Pong::answer(&decode_ping(&answer[0].0).unwrap().token, &pair.client));
         let elsewhere = SocketAddr::from(([127, 0, 0, 1], 8));
         assert_eq!(
             pair.server.answer(pair.now, elsewhere, &pong),
             Err(DropReason::UnaskedPong)
         );
-        assert_eq!(pair.ask(ask), Err(DropReason::Unproven));
+        assert_eq!(pair.ask(repair_type), Err(DropReason::Unproven));
     }
 
     /// Lets another node ask the same server until it is refused. Returns how many bytes it got, and the reason.
@@ -538,7 +549,7 @@ mod tests {
         pair.complete_ping_check();
         let mut served = 0;
         loop {
-            match pair.ask(Ask::Orphan { slot: Slot::new(20) }) {
+            match pair.ask(RepairType::Orphan { slot: Slot::new(20) }) {
                 Ok(responses) => served += responses.iter().map(|(bytes, _)| bytes.len() as u32).sum::<u32>(),
                 Err(why) => return (served, why),
             }
@@ -575,7 +586,7 @@ mod tests {
         );
         assert!(drained.iter().all(|(served, _)| *served <= SERVED_BYTES_EACH / 10));
         pair.now = pair.now.after(std::time::Duration::from_millis(100));
-        assert!(pair.ask(Ask::Orphan { slot: Slot::new(20) }).is_ok());
+        assert!(pair.ask(RepairType::Orphan { slot: Slot::new(20) }).is_ok());
     }
 
     #[test]
@@ -596,7 +607,7 @@ mod tests {
         let mut pair = Pair::new();
         pair.complete_ping_check();
         let mut asked = 0;
-        let missing = Ask::Window {
+        let missing = RepairType::Window {
             slot: Slot::new(90),
             index: 0,
         };
@@ -611,14 +622,14 @@ mod tests {
         assert!(pair.server.byte_quota.take(pair.now, peer, false, bytes_left));
 
         pair.now = pair.now.after(std::time::Duration::from_millis(100));
-        assert!(!pair.indexes(Ask::Orphan { slot: Slot::new(2) }).is_empty());
+        assert!(!pair.indexes(RepairType::Orphan { slot: Slot::new(2) }).is_empty());
     }
 
     #[test]
     fn flood_from_unverified_addresses_does_not_block_verified_peers() {
         let mut pair = Pair::new();
         pair.complete_ping_check();
-        let request = pair.request(Ask::Orphan { slot: Slot::new(2) });
+        let request = pair.request(RepairType::Orphan { slot: Slot::new(2) });
         let mut checked = 0;
         let mut refused = 0;
         for port in 0..5_000_u16 {
@@ -635,27 +646,30 @@ mod tests {
                 5_001 - UNVERIFIED_CHECKS_PER_SECOND / 10
             )
         );
-        assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(2) }), [(2, 9), (1, 9)]);
+        assert_eq!(
+            pair.indexes(RepairType::Orphan { slot: Slot::new(2) }),
+            [(2, 9), (1, 9)]
+        );
     }
 
     #[test]
     fn signature_checks_are_limited_per_unverified_address() {
         let mut pair = Pair::new();
-        let ask = Ask::Orphan { slot: Slot::new(2) };
-        assert!(pair.ask(ask).is_ok());
-        assert_eq!(pair.ask(ask), Err(DropReason::Unproven));
-        assert_eq!(pair.ask(ask), Err(DropReason::RequestBudget));
+        let repair_type = RepairType::Orphan { slot: Slot::new(2) };
+        assert!(pair.ask(repair_type).is_ok());
+        assert_eq!(pair.ask(repair_type), Err(DropReason::Unproven));
+        assert_eq!(pair.ask(repair_type), Err(DropReason::RequestBudget));
         pair.now = pair.now.after(std::time::Duration::from_millis(50));
-        assert_eq!(pair.ask(ask), Err(DropReason::Unproven));
+        assert_eq!(pair.ask(repair_type), Err(DropReason::Unproven));
     }
 
     #[test]
     fn verification_covers_one_identity_at_one_address() {
         let mut pair = Pair::new();
         pair.complete_ping_check();
-        let ask = Ask::Orphan { slot: Slot::new(2) };
+        let repair_type = RepairType::Orphan { slot: Slot::new(2) };
         let answer = |pair: &mut Pair| {
-            pair.ask(ask)
+            pair.ask(repair_type)
                 .map(|responses| responses.iter().map(|(_, kind)| *kind).collect())
         };
         let ping: Result<Vec<_>, _> = Ok(vec![ServedKind::Ping]);

@@ -42,7 +42,7 @@ impl<K: Ord + Copy> Quota<K> {
     }
 
     /// Refunds tokens that were not used.
-    pub(crate) fn give_back(&mut self, now: Now, peer: K, is_staked: bool, amount: u32) {
+    pub(crate) fn refund(&mut self, now: Now, peer: K, is_staked: bool, amount: u32) {
         let [total, unstaked, per_peer] = self.rates;
         self.total.give_back(total, amount);
         if !is_staked {
@@ -80,7 +80,7 @@ mod tests {
         assert_eq!(taken(&mut quota, at(0), 4, true), 25);
         assert_eq!(taken(&mut quota, at(0), 5, true), 25);
         assert_eq!(taken(&mut quota, at(0), 6, true), 0, "all are given out");
-        quota.give_back(at(0), 5, true, 3);
+        quota.refund(at(0), 5, true, 3);
         assert_eq!(taken(&mut quota, at(0), 5, true), 3);
         assert_eq!(taken(&mut quota, at(100), 1, false), 25);
     }

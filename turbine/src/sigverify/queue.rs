@@ -129,9 +129,9 @@ impl<S> VerifyQueue<S> {
         let check = self.checks.remove(&id)?;
         self.ids.remove(&check.key);
 
-        self.check_shares.give_back(check.share);
+        self.check_shares.release(check.share);
         for shred in &check.shreds {
-            self.shred_shares.give_back(shred.share);
+            self.shred_shares.release(shred.share);
         }
         Some((check.key, check.shreds))
     }

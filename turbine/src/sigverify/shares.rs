@@ -95,7 +95,7 @@ impl Shares {
         *self.used_by.entry(share).or_default() += 1;
     }
 
-    pub(crate) fn give_back(&mut self, share: Share) {
+    pub(crate) fn release(&mut self, share: Share) {
         let Some(used) = self.used_by.get_mut(&share) else {
             return;
         };
@@ -127,10 +127,10 @@ mod tests {
         assert_eq!(fill(&mut shares, Share::Unstaked), 156);
         assert_eq!(shares.used(), 390);
         for _ in 0..234 {
-            shares.give_back(Share::Udp);
+            shares.release(Share::Udp);
         }
         assert_eq!(shares.used(), 156);
-        shares.give_back(Share::Udp);
+        shares.release(Share::Udp);
         assert_eq!(shares.used(), 156, "nothing to give back");
     }
 
@@ -170,7 +170,7 @@ mod tests {
             // An eighth of what waits is finished.
             for share in &greedy {
                 for _ in 0..shares.used_by.get(share).copied().unwrap_or(0).div_ceil(8) {
-                    shares.give_back(*share);
+                    shares.release(*share);
                 }
             }
         }

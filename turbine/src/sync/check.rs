@@ -72,7 +72,7 @@ pub struct CheckedBlock {
 pub enum Fault {
     /// A block of a slot that was not requested, or that is out of order.
     #[error("the block for slot {0} was not requested, or arrived out of order")]
-    Place(Slot),
+    OutOfOrder(Slot),
     /// The peer claims the slot as its root, but has no block there.
     #[error("the peer's root is slot {0}, and it serves no block there")]
     NoRoot(Slot),
@@ -144,7 +144,7 @@ impl RangeCheck {
         let mut next = self.expect.from;
         for block in blocks {
             if block.slot < next || block.slot >= self.expect.end {
-                return Err(Fault::Place(block.slot));
+                return Err(Fault::OutOfOrder(block.slot));
             }
             next = block.slot.saturating_add(1);
         }
@@ -403,9 +403,9 @@ mod tests {
     fn each_defect_is_reported_as_its_fault() {
         let slot = Slot::new;
         assert_fault(|blocks| blocks.truncate(2), Fault::NoRoot(slot(9)));
-        assert_fault(|blocks| blocks.swap(0, 1), Fault::Place(slot(5)));
-        assert_fault(|blocks| blocks[0].slot = slot(4), Fault::Place(slot(4)));
-        assert_fault(|blocks| blocks[2].slot = slot(10), Fault::Place(slot(10)));
+        assert_fault(|blocks| blocks.swap(0, 1), Fault::OutOfOrder(slot(5)));
+        assert_fault(|blocks| blocks[0].slot = slot(4), Fault::OutOfOrder(slot(4)));
+        assert_fault(|blocks| blocks[2].slot = slot(10), Fault::OutOfOrder(slot(10)));
         assert_fault(|blocks| blocks[1].slot = slot(7), Fault::Stray(slot(7)));
         assert_fault(
             |blocks| blocks.retain(|block| block.slot != slot(6)),

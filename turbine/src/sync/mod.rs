@@ -81,7 +81,7 @@ pub use config::{FRAME_BYTES_AIM, PEERS_MAX, SyncConfig, SyncConfigError};
 pub use machine::BulkSync;
 pub use metrics::Metrics;
 pub use peers::MARKS_MAX;
-pub use ports::{ChainState, Effect, Input, LinkId, Load, LoadWhat, Loaded};
+pub use ports::{ChainState, Effect, Input, LinkId, Load, LoadTarget, Loaded};
 pub use progress::Progress;
 pub use refusal::Refusal;
 pub use server::{LOADS_MAX, OPEN_PER_LINK};

@@ -60,7 +60,7 @@ pub struct ChainState {
 
 /// What to read from the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LoadWhat {
+pub enum LoadTarget {
     /// The finalized blocks of the slots `from..from + count`, in order: at or below the root and on its chain. Reading
     /// stops after the block that brings the shreds to `bytes_max` bytes.
     Range { from: Slot, count: u64, bytes_max: usize },
@@ -73,7 +73,7 @@ pub enum LoadWhat {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
     pub id: u64,
-    pub what: LoadWhat,
+    pub what: LoadTarget,
 }
 
 /// What was read from the ledger.

@@ -8,7 +8,7 @@ use super::{
     connections::Connections,
     context::Context,
     links::Links,
-    ports::{Effect, LinkId, Load, LoadWhat, Loaded},
+    ports::{Effect, LinkId, Load, LoadTarget, Loaded},
     refusal::Refusal,
     wire::{Held, Message},
 };
@@ -36,7 +36,7 @@ struct Incoming {
     link: LinkId,
     /// The client's id for the request.
     id: u64,
-    what: LoadWhat,
+    what: LoadTarget,
     received_at: Now,
 }
 
@@ -93,10 +93,10 @@ impl Server {
                 }
                 let count = count.min((root.get() - from.get()).saturating_add(1));
                 let bytes_max = self.response_bytes_max;
-                self.enqueue(cx.now, link, id, LoadWhat::Range { from, count, bytes_max })?;
+                self.enqueue(cx.now, link, id, LoadTarget::Range { from, count, bytes_max })?;
             }
             Message::GetBlock { id, slot, block_id } => {
-                self.enqueue(cx.now, link, id, LoadWhat::Block { slot, block_id })?
+                self.enqueue(cx.now, link, id, LoadTarget::Block { slot, block_id })?
             }
             _ => return Err(Refusal::Unexpected),
         }
@@ -141,7 +141,7 @@ impl Server {
         }
     }
 
-    fn enqueue(&mut self, now: Now, link: LinkId, id: u64, what: LoadWhat) -> Result<(), Refusal> {
+    fn enqueue(&mut self, now: Now, link: LinkId, id: u64, what: LoadTarget) -> Result<(), Refusal> {
         let open = self
             .waiting
             .iter()
@@ -193,8 +193,8 @@ impl Server {
         self.throttled_until = Some(start.after(cost));
 
         let end = match what {
-            LoadWhat::Range { from, count, .. } if next > from => next.min(from.saturating_add(count)),
-            LoadWhat::Block { slot, .. } if !blocks.is_empty() => slot.saturating_add(1),
+            LoadTarget::Range { from, count, .. } if next > from => next.min(from.saturating_add(count)),
+            LoadTarget::Block { slot, .. } if !blocks.is_empty() => slot.saturating_add(1),
             _ => return Some((link, vec![Message::NotHeld { id, lowest }])),
         };
         Some((link, split_response(id, blocks, end)))

@@ -1,9 +1,9 @@
-//! Records each shred's arrival, and turns a slot's record into a [`Timeline`].
+//! Records each shred's arrival, and turns a slot's record into a [`ShredTimeline`].
 //!
 //! A timeline is reported when its block is complete. If more shreds arrive after that, it is reported again at the
 //! root.
 
-use super::timeline::{ARRIVALS_MAX, Arrival, ArrivalPath, Timeline, read_arrival, write_arrival};
+use super::timeline::{ARRIVALS_MAX, Arrival, ArrivalPath, ShredTimeline, read_arrival, write_arrival};
 use crate::Sender;
 use std::collections::BTreeMap;
 use sundog_types::{
@@ -111,7 +111,7 @@ impl Arrivals {
     }
 
     /// Marks a slot as complete, and returns its timeline the first time.
-    pub(crate) fn complete(&mut self, now: Now, slot: Slot) -> Option<Timeline> {
+    pub(crate) fn complete(&mut self, now: Now, slot: Slot) -> Option<ShredTimeline> {
         let record = self.slots.get_mut(&slot)?;
         if record.complete_ms.is_some() {
             return None;
@@ -126,7 +126,7 @@ impl Arrivals {
     }
 
     /// Drops the records of rooted slots, and returns the timelines that have unreported arrivals.
-    pub(crate) fn set_root(&mut self, root: Slot) -> Vec<Timeline> {
+    pub(crate) fn set_root(&mut self, root: Slot) -> Vec<ShredTimeline> {
         let above = self.slots.split_off(&root.next());
         let rooted = std::mem::replace(&mut self.slots, above);
         self.bytes -= rooted.values().map(Record::bytes).sum::<usize>();
@@ -171,10 +171,10 @@ impl Record {
         self.count += 1;
     }
 
-    fn timeline(&self, slot: Slot) -> Timeline {
+    fn timeline(&self, slot: Slot) -> ShredTimeline {
         let mut input = Reader::new(&self.arrivals);
         let arrivals = std::iter::repeat_with(|| read_arrival(&mut input, &self.senders).expect("its own bytes"));
-        Timeline {
+        ShredTimeline {
             slot,
             parent: self.parent,
             leader: self.leader,

@@ -3,7 +3,7 @@
 //! A shred goes through three steps. `check_conflicts` judges it without changing anything, `apply_verdict` records the
 //! evidence, and `insert` adds it if it was accepted. `emit_batches` then sends completed entry batches to replay.
 
-use super::choice::{Choice, Membership};
+use super::choice::{ChosenBlock, Membership};
 use super::conflict::{SlotBounds, Verdict};
 use super::fec_set::{FecSetState, chain_conflict};
 use crate::{ArrivalPath, DeadReason, DropReason, Effect, shredder::SET_LEN};
@@ -37,7 +37,7 @@ pub(crate) struct Block {
     sets: BTreeMap<FecSetIndex, FecSetState>,
     bounds: SlotBounds,
     /// Which block we want, if this is a duplicate slot.
-    choice: Option<Choice>,
+    choice: Option<ChosenBlock>,
     has_evicted_released_sets: bool,
     /// The index of the first data shred that has not gone to replay.
     batch_start: u32,
@@ -50,7 +50,7 @@ pub(crate) struct Block {
 }
 
 impl Block {
-    pub(super) fn new(now: Now, choice: Option<Choice>) -> Self {
+    pub(super) fn new(now: Now, choice: Option<ChosenBlock>) -> Self {
         Self {
             first_shred_at: now,
             choice,
@@ -232,7 +232,8 @@ impl Block {
         is_chosen
     }
 
-    /// Runs [`Choice::follow_chain`] for a duplicate slot. Removes the sets of other blocks, and returns their indexes.
+    /// Runs [`ChosenBlock::follow_chain`] for a duplicate slot. Removes the sets of other blocks, and returns their
+    /// indexes.
     pub(super) fn follow_chosen_chain(&mut self, to_store: &mut Vec<Shred<Signed>>) -> Vec<FecSetIndex> {
         if !self.is_incomplete() {
             return Vec::new();

@@ -26,10 +26,10 @@ pub(crate) const CHOICES_MAX: usize = 64;
 const LOST_MAX: usize = 4;
 /// Estimates the memory of a choice whose chain spans the largest possible block.
 pub(super) const CHOICE_BYTES: usize =
-    size_of::<Choice>() + 64 + LOST_MAX * size_of::<Hash>() + MAX_SHREDS_PER_SLOT as usize / SHREDS_PER_KIND * 48;
+    size_of::<ChosenBlock>() + 64 + LOST_MAX * size_of::<Hash>() + MAX_SHREDS_PER_SLOT as usize / SHREDS_PER_KIND * 48;
 
 #[derive(Clone, Default)]
-pub(super) struct Choice {
+pub(super) struct ChosenBlock {
     /// If `None`, we take the first block whose last shred arrives, unless it has lost.
     block_id: Option<Hash>,
     lost: Vec<Hash>,
@@ -46,7 +46,7 @@ pub(super) enum Membership {
     Unknown,
 }
 
-impl Choice {
+impl ChosenBlock {
     /// Sets the block that we want, and adds one to those that we do not.
     pub(super) fn choose(&mut self, block_id: Option<Hash>, lost: Option<Hash>) {
         self.block_id = block_id;

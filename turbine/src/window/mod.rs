@@ -29,7 +29,7 @@ use crate::{context::Context, set_id::SetId};
 use arrivals::{ARRIVALS_BYTES_MAX, Arrivals};
 use block::{BLOCK_BYTES, Block, SHRED_BYTES, Status};
 use bytes::Bytes;
-use choice::{CHOICE_BYTES, CHOICES_MAX, Choice};
+use choice::{CHOICE_BYTES, CHOICES_MAX, ChosenBlock};
 use conflict::Conflict;
 use eviction::EvictionOrder;
 use fec_set::{FecSetState, RELEASED_BYTES, TABLE_BYTES};
@@ -63,7 +63,7 @@ pub(crate) struct WindowService {
     orphans: BoundedMap<Slot, Now>,
     buffered_sets: EvictionOrder,
     released_sets: BoundedMap<SetId, ()>,
-    choices: BoundedMap<Slot, Choice>,
+    choices: BoundedMap<Slot, ChosenBlock>,
     /// Each kind of conflict that we have reported, and whether it came with a proof. This outlives a purged block.
     reported: BoundedMap<Slot, BTreeMap<DuplicateReason, bool>>,
     recovery: RecoveryQueue,
@@ -365,7 +365,7 @@ impl WindowService {
             .block(slot)
             .is_some_and(|block| matches!(block.status(), Status::Complete(_)));
         if is_complete && let Some(timeline) = self.arrivals.complete(cx.now, slot) {
-            cx.effects.push(Effect::Timeline {
+            cx.effects.push(Effect::ShredTimeline {
                 slot,
                 timeline: Box::new(timeline),
             });
@@ -459,7 +459,7 @@ impl WindowService {
         if block_id.is_none() && lost.is_none() {
             self.choices.remove(&slot);
         } else if slot > self.root
-            && let Some(choice) = self.choices.get_or_insert_with(slot, Choice::default)
+            && let Some(choice) = self.choices.get_or_insert_with(slot, ChosenBlock::default)
         {
             choice.choose(block_id, lost);
         }
@@ -482,7 +482,7 @@ impl WindowService {
     /// Drops every slot up to and including the root.
     pub(crate) fn set_root(&mut self, cx: &mut Context, root: Slot) {
         for timeline in self.arrivals.set_root(root) {
-            cx.effects.push(Effect::Timeline {
+            cx.effects.push(Effect::ShredTimeline {
                 slot: timeline.slot,
                 timeline: Box::new(timeline),
             });

@@ -1,8 +1,9 @@
 //! When, how and from whom each shred of a slot arrived. This is for people who trace a block, and no decision depends
 //! on it.
 //!
-//! The ledger stores a [`Timeline`] as a version byte, a header, a table of senders and a list of arrivals. Numbers are
-//! varints, so an arrival takes about 7 bytes. An optional number is stored as 0 for `None`, or as its value plus one.
+//! The ledger stores a [`ShredTimeline`] as a version byte, a header, a table of senders and a list of arrivals.
+//! Numbers are varints, so an arrival takes about 7 bytes. An optional number is stored as 0 for `None`, or as its
+//! value plus one.
 
 use crate::sender::Sender;
 use std::net::{IpAddr, SocketAddr};
@@ -44,7 +45,7 @@ pub enum ArrivalPath {
 /// A shred that the window accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Arrival {
-    /// Milliseconds since [`Timeline::first_unix_ms`], at most `u32::MAX`.
+    /// Milliseconds since [`ShredTimeline::first_unix_ms`], at most `u32::MAX`.
     pub at_ms: u32,
     /// Whether it is a data or a coding shred.
     pub kind: Kind,
@@ -56,7 +57,7 @@ pub struct Arrival {
 
 /// How the shreds of a slot arrived, in order of arrival.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Timeline {
+pub struct ShredTimeline {
     pub slot: Slot,
     /// Its parent slot, if a data shred named it.
     pub parent: Option<Slot>,
@@ -73,7 +74,7 @@ pub struct Timeline {
 
 /// Why bytes are not a timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum TimelineError {
+pub enum ShredTimelineError {
     /// The bytes cannot be read.
     #[error("the timeline is damaged: {0}; try a later slot")]
     Read(#[from] ReadError),
@@ -85,7 +86,7 @@ pub enum TimelineError {
     Malformed,
 }
 
-impl Timeline {
+impl ShredTimeline {
     /// Encodes it for the ledger. Arrivals beyond `ARRIVALS_MAX` are only counted.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
@@ -119,16 +120,16 @@ impl Timeline {
         out
     }
 
-    /// Decodes what [`Timeline::encode`] wrote.
+    /// Decodes what [`ShredTimeline::encode`] wrote.
     ///
     /// # Errors
     /// What is wrong with the bytes.
-    pub fn decode(bytes: &[u8]) -> Result<Self, TimelineError> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, ShredTimelineError> {
         let mut reader = Reader::new(bytes);
         let input = &mut reader;
         let version = input.u8()?;
         if version != VERSION {
-            return Err(TimelineError::Version(version));
+            return Err(ShredTimelineError::Version(version));
         }
 
         let slot = Slot::new(input.varint(64)?);
@@ -223,16 +224,16 @@ fn write_sender(out: &mut Vec<u8>, sender: &Sender) {
     }
 }
 
-fn to_u32(number: u64) -> Result<u32, TimelineError> {
-    u32::try_from(number).map_err(|_| TimelineError::Malformed)
+fn to_u32(number: u64) -> Result<u32, ShredTimelineError> {
+    u32::try_from(number).map_err(|_| ShredTimelineError::Malformed)
 }
 
-fn read_sender(input: &mut Reader<'_>) -> Result<Sender, TimelineError> {
+fn read_sender(input: &mut Reader<'_>) -> Result<Sender, ShredTimelineError> {
     let ip = match input.u8()? {
         0 => return Ok(Sender::Peer(input.pubkey()?)),
         4 => IpAddr::from(input.array::<4>()?),
         6 => IpAddr::from(input.array::<16>()?),
-        _ => return Err(TimelineError::Malformed),
+        _ => return Err(ShredTimelineError::Malformed),
     };
     Ok(Sender::Address(SocketAddr::new(ip, input.u16()?)))
 }
@@ -240,17 +241,17 @@ fn read_sender(input: &mut Reader<'_>) -> Result<Sender, TimelineError> {
 /// Reads a list after its length.
 fn read_list<T>(
     input: &mut Reader<'_>,
-    item: impl FnMut(&mut Reader<'_>) -> Result<T, TimelineError>,
-) -> Result<Vec<T>, TimelineError> {
+    item: impl FnMut(&mut Reader<'_>) -> Result<T, ShredTimelineError>,
+) -> Result<Vec<T>, ShredTimelineError> {
     let count = input.varint(64)?;
     if count > ARRIVALS_MAX as u64 {
-        return Err(TimelineError::Malformed);
+        return Err(ShredTimelineError::Malformed);
     }
     input.items(count, item)
 }
 
 /// Reads what [`write_arrival`] wrote.
-pub(crate) fn read_arrival(input: &mut Reader<'_>, senders: &[Sender]) -> Result<Arrival, TimelineError> {
+pub(crate) fn read_arrival(input: &mut Reader<'_>, senders: &[Sender]) -> Result<Arrival, ShredTimelineError> {
     let at_ms = to_u32(input.varint(64)?)?;
     let index_and_kind = input.varint(64)?;
     let kind = if index_and_kind & 1 == 0 {
@@ -274,7 +275,7 @@ pub(crate) fn read_arrival(input: &mut Reader<'_>, senders: &[Sender]) -> Result
         5 => ArrivalPath::Synced {
             from: look_up_peer(input, senders)?,
         },
-        _ => return Err(TimelineError::Malformed),
+        _ => return Err(ShredTimelineError::Malformed),
     };
     Ok(Arrival {
         at_ms,
@@ -285,14 +286,14 @@ pub(crate) fn read_arrival(input: &mut Reader<'_>, senders: &[Sender]) -> Result
 }
 
 /// Reads a reference to the table of senders.
-fn look_up_sender(input: &mut Reader<'_>, senders: &[Sender]) -> Result<Sender, TimelineError> {
-    let position = usize::try_from(input.varint(64)?).map_err(|_| TimelineError::Malformed)?;
-    senders.get(position).copied().ok_or(TimelineError::Malformed)
+fn look_up_sender(input: &mut Reader<'_>, senders: &[Sender]) -> Result<Sender, ShredTimelineError> {
+    let position = usize::try_from(input.varint(64)?).map_err(|_| ShredTimelineError::Malformed)?;
+    senders.get(position).copied().ok_or(ShredTimelineError::Malformed)
 }
 
-fn look_up_peer(input: &mut Reader<'_>, senders: &[Sender]) -> Result<Pubkey, TimelineError> {
+fn look_up_peer(input: &mut Reader<'_>, senders: &[Sender]) -> Result<Pubkey, ShredTimelineError> {
     let Sender::Peer(key) = look_up_sender(input, senders)? else {
-        return Err(TimelineError::Malformed);
+        return Err(ShredTimelineError::Malformed);
     };
     Ok(key)
 }
@@ -337,9 +338,9 @@ mod tests {
             complete_ms: Option<u32>,
             arrivals in prop::collection::vec(arrival(), 0..40),
             left_out: u32,
-        ) -> Timeline {
+        ) -> ShredTimeline {
             let parent = parent.map(Slot::new);
-            Timeline {
+            ShredTimeline {
                 slot: Slot::new(slot), parent, leader: leader.into(), first_unix_ms, complete_ms, arrivals, left_out
             }
         }
@@ -353,7 +354,7 @@ mod tests {
             index: 3,
             how: ArrivalPath::Own,
         };
-        let full = Timeline {
+        let full = ShredTimeline {
             slot: Slot::new(9),
             parent: Some(Slot::new(8)),
             leader: Pubkey::default(),
@@ -364,7 +365,7 @@ mod tests {
         };
         let bytes = full.encode();
         assert!(bytes.len() < 8 * ARRIVALS_MAX);
-        let read = Timeline::decode(&bytes).expect("its own bytes");
+        let read = ShredTimeline::decode(&bytes).expect("its own bytes");
         assert_eq!((read.arrivals.len(), read.left_out), (ARRIVALS_MAX, 11));
     }
 
@@ -374,14 +375,14 @@ mod tests {
             let bytes = timeline.encode();
             let mut longer = bytes.clone();
             longer.push(0);
-            prop_assert_eq!(Timeline::decode(&bytes), Ok(timeline));
-            prop_assert_eq!(Timeline::decode(&longer), Err(ReadError::Trailing(1).into()));
+            prop_assert_eq!(ShredTimeline::decode(&bytes), Ok(timeline));
+            prop_assert_eq!(ShredTimeline::decode(&longer), Err(ReadError::Trailing(1).into()));
         }
 
         #[test]
         fn truncated_timeline_is_rejected(timeline in timeline(), keep in any::<prop::sample::Index>()) {
             let bytes = timeline.encode();
-            prop_assert!(Timeline::decode(&bytes[..keep.index(bytes.len())]).is_err());
+            prop_assert!(ShredTimeline::decode(&bytes[..keep.index(bytes.len())]).is_err());
         }
 
         #[test]
@@ -394,8 +395,8 @@ mod tests {
             let mut bytes = timeline.encode();
             let position = position.index(bytes.len());
             bytes[position] = byte;
-            let _ = Timeline::decode(&bytes);
-            let _ = Timeline::decode(&noise);
+            let _ = ShredTimeline::decode(&bytes);
+            let _ = ShredTimeline::decode(&noise);
         }
     }
 }

@@ -9,10 +9,10 @@ use std::{net::SocketAddr, sync::Arc};
 use sundog_turbine::{
     DropReason, ServedKind, ShredSource,
     repair::wire::{
-        AncestorHashes, Ask, Packet, Request, decode_ping, encode_ping, encode_pong, encode_shred_response,
+        AncestorHashes, Packet, RepairType, Request, decode_ping, encode_ping, encode_pong, encode_shred_response,
         split_shred_response,
     },
-    serve_repair::Serve,
+    serve_repair::ServeRepair,
 };
 use sundog_types::{
     Hash, Now, Pubkey, ShredIndex, Signature, Slot,
@@ -46,13 +46,13 @@ fn identity(value: &Value) -> Identity {
     identity
 }
 
-fn ask(kind: &str, slot: u64, index: Option<u64>) -> Ask {
+fn ask(kind: &str, slot: u64, index: Option<u64>) -> RepairType {
     let slot = Slot::new(slot);
     match (kind, index) {
-        ("WindowIndex" | "Shred", Some(index)) => Ask::Window { slot, index },
-        ("HighestWindowIndex" | "HighestShred", Some(index)) => Ask::Highest { slot, index },
-        ("Orphan", None) => Ask::Orphan { slot },
-        ("AncestorHashes", None) => Ask::AncestorHashes { slot },
+        ("WindowIndex" | "Shred", Some(index)) => RepairType::Window { slot, index },
+        ("HighestWindowIndex" | "HighestShred", Some(index)) => RepairType::Highest { slot, index },
+        ("Orphan", None) => RepairType::Orphan { slot },
+        ("AncestorHashes", None) => RepairType::AncestorHashes { slot },
         other => panic!("{other:?}"),
     }
 }
@@ -73,7 +73,7 @@ fn requests_have_the_reference_bytes_and_signatures() {
             recipient: Pubkey::from(array::<32>(&case["recipient"])),
             timestamp_ms: case["timestamp"].as_u64().unwrap(),
             nonce: case["nonce"].as_u64().unwrap() as u32,
-            ask: ask(
+            repair_type: ask(
                 case["request"].as_str().unwrap(),
                 case["slot"].as_u64().unwrap(),
                 case.get("shred_index").and_then(Value::as_u64),
@@ -99,11 +99,11 @@ fn ping_and_pong_have_the_reference_bytes() {
     let (server, client) = (identity(&case["server"]), identity(&case["client"]));
     let ping = Ping::new(array(&case["token"]), &server);
     let slot = Slot::new(1);
-    for (ask, expected) in [
-        (Ask::Window { slot, index: 0 }, "ping_to_window_highest_orphan"),
-        (Ask::AncestorHashes { slot }, "ping_to_ancestor_hashes"),
+    for (repair_type, expected) in [
+        (RepairType::Window { slot, index: 0 }, "ping_to_window_highest_orphan"),
+        (RepairType::AncestorHashes { slot }, "ping_to_ancestor_hashes"),
     ] {
-        let encoded = encode_ping(&ping, ask);
+        let encoded = encode_ping(&ping, repair_type);
         assert_eq!(encoded, bytes(&case[expected]));
         assert_eq!(decode_ping(&encoded), Some(ping));
     }
@@ -182,11 +182,15 @@ fn a_response_matches_a_request_when_the_reference_says_so() {
             .trim_end_matches(')')
             .split(", ")
             .map(|number| number.parse().unwrap());
-        let ask = ask(kind, numbers.next().unwrap(), numbers.next());
+        let repair_type = ask(kind, numbers.next().unwrap(), numbers.next());
         let response = described(case["response"].as_str().unwrap(), shreds);
-        assert_eq!(ask.answered_by(&response), case["matches"].as_bool().unwrap(), "{case}");
         assert_eq!(
-            u64::from(ask.answers()),
+            repair_type.verify_response(&response),
+            case["matches"].as_bool().unwrap(),
+            "{case}"
+        );
+        assert_eq!(
+            u64::from(repair_type.answers()),
             case["expected_responses"].as_u64().unwrap(),
             "{case}"
         );
@@ -243,7 +247,7 @@ fn the_server_pings_whoever_asks_as_the_reference_allows_and_names_why_it_drops_
         unix_ms: vectors["judged_at"].as_u64().unwrap(),
     };
     for (number, case) in list(&vectors, "judged").iter().enumerate() {
-        let mut server = Serve::new(Arc::clone(&me), Arc::new(Nothing), [number as u8; 32]);
+        let mut server = ServeRepair::new(Arc::clone(&me), Arc::new(Nothing), [number as u8; 32]);
         let request = bytes(&case["bytes"]);
         let outcome = server.answer(now, SocketAddr::from(([127, 0, 0, 1], 9)), &request);
         let dropped = match case["agave"].as_str().unwrap() {

@@ -23,7 +23,7 @@ fn asked(seed: u8, said: [Option<u8>; 3]) -> World {
             None => world.nodes[number].alive = false,
         }
     }
-    world.input(NODE, Input::AskAncestors(slot(9)));
+    world.input(NODE, Input::RequestAncestorHashes(slot(9)));
     world
 }
 
@@ -70,7 +70,7 @@ fn where_most_lie_apart_or_are_silent_nothing_is_believed() {
 #[test]
 fn peers_that_have_not_confirmed_a_slot_say_nothing_of_it() {
     let mut world = asked(1, [Some(7); 3]);
-    world.input(NODE, Input::AskAncestors(slot(10)));
+    world.input(NODE, Input::RequestAncestorHashes(slot(10)));
     world.run(ANSWERED_WITHIN * 2);
     assert_eq!(
         world.nodes[NODE].ancestors.keys().copied().collect::<Vec<_>>(),

@@ -90,7 +90,7 @@ fn a_set_in_two_versions_is_reported_once_with_a_proof_and_no_more_than_two_are_
     let parent = slot.previous().unwrap();
     for fill in 1..=3 {
         for set in block(&world, slot, parent, (2, fill)) {
-            world.input(0, Input::Own { set });
+            world.input(0, Input::Broadcast { set });
             world.run(Duration::from_millis(40));
         }
     }
@@ -341,7 +341,7 @@ fn a_resigned_shred_without_its_parents_signature_is_dropped() {
     }
     assert!(world.nodes[1].complete.contains_key(&slot));
     assert_eq!(world.nodes[1].turbine.metrics().verifications, 1);
-    world.input(0, Input::Own { set });
+    world.input(0, Input::Broadcast { set });
     world.run(Duration::from_secs(1));
     for node in &world.nodes[1..] {
         assert!(node.complete.contains_key(&slot));

@@ -7,7 +7,7 @@ use sundog_turbine::{
     DropReason, Effect, Input, Shredder, Turbine, TurbineConfig,
     config::REPAIR_BUDGET,
     repair::TICK,
-    repair::wire::{Ask, Packet, encode_shred_response},
+    repair::wire::{Packet, RepairType, encode_shred_response},
 };
 use sundog_types::{Hash, Machine as _, Now, Slot};
 
@@ -52,7 +52,7 @@ fn receive(world: &mut World, shreds: &[Bytes]) {
 }
 
 /// What the machine asks until so long after now, and when. Nobody answers.
-fn asked(world: &mut World, ms: u64) -> Vec<(u64, Ask)> {
+fn asked(world: &mut World, ms: u64) -> Vec<(u64, RepairType)> {
     let (start, end) = (world.now, world.now.after(Duration::from_millis(ms)));
     let mut asked = Vec::new();
     while let Some(due) = world.nodes[NODE]
@@ -61,8 +61,8 @@ fn asked(world: &mut World, ms: u64) -> Vec<(u64, Ask)> {
         .filter(|due| due.mono_us < end.mono_us)
     {
         let now = start.after(Duration::from_micros(due.mono_us.saturating_sub(start.mono_us)));
-        for (_, ask) in tick(world, now) {
-            asked.push((now.since(start).as_millis() as u64, ask));
+        for (_, repair_type) in tick(world, now) {
+            asked.push((now.since(start).as_millis() as u64, repair_type));
         }
     }
     world.now = end;
@@ -70,12 +70,12 @@ fn asked(world: &mut World, ms: u64) -> Vec<(u64, Ask)> {
 }
 
 /// What one timeout asks, with the nonces.
-fn tick(world: &mut World, now: Now) -> Vec<(u32, Ask)> {
+fn tick(world: &mut World, now: Now) -> Vec<(u32, RepairType)> {
     let mut out = Vec::new();
     world.nodes[NODE].turbine.handle_timeout(now, &mut out);
     let request = |effect: &Effect| match effect {
         Effect::SendRepair { bytes, .. } => match Packet::decode(bytes) {
-            Ok(Packet::Request(request, _)) => Some((request.nonce, request.ask)),
+            Ok(Packet::Request(request, _)) => Some((request.nonce, request.repair_type)),
             other => panic!("{other:?}"),
         },
         _ => None,
@@ -119,15 +119,16 @@ fn a_hole_is_asked_for_when_its_set_can_no_longer_be_under_way() {
     let shreds = block(&world, slot, &[0, 32, 63]);
     receive(&mut world, &[&shreds[..20], &shreds[32..40]].concat());
     let asked = asked(&mut world, 2_000);
-    let first = |wanted: &dyn Fn(&Ask) -> bool| {
+    let first = |wanted: &dyn Fn(&RepairType) -> bool| {
         asked
             .iter()
-            .filter(|(_, ask)| ask.slot() == slot && wanted(ask))
+            .filter(|(_, repair_type)| repair_type.slot() == slot && wanted(repair_type))
             .map(|(at, _)| *at)
             .min()
     };
     let window = |from: u64, to: u64| {
-        first(&|ask| matches!(ask, Ask::Window { index, .. } if (from..to).contains(index))).unwrap()
+        first(&|repair_type| matches!(repair_type, RepairType::Window { index, .. } if (from..to).contains(index)))
+            .unwrap()
     };
     assert!(
         (250..270).contains(&window(20, 32)),
@@ -139,16 +140,16 @@ fn a_hole_is_asked_for_when_its_set_can_no_longer_be_under_way() {
         "tick 32 and 250 ms: {}",
         window(40, 64)
     );
-    let end = first(&|ask| matches!(ask, Ask::Highest { index: 40, .. })).unwrap();
+    let end = first(&|repair_type| matches!(repair_type, RepairType::Highest { index: 40, .. })).unwrap();
     assert!((650..710).contains(&end), "the slot's end and 250 ms: {end}");
-    let again = |ask: &Ask| {
+    let again = |repair_type: &RepairType| {
         asked
             .iter()
-            .filter(|(_, other)| other == ask)
+            .filter(|(_, other)| other == repair_type)
             .map(|(at, _)| *at)
             .collect::<Vec<_>>()
     };
-    let times = again(&Ask::Window { slot, index: 25 });
+    let times = again(&RepairType::Window { slot, index: 25 });
     assert!(times.windows(2).all(|pair| pair[1] - pair[0] >= 150), "{times:?}");
     assert!(times.len() > 2, "{times:?}");
 }
@@ -162,10 +163,12 @@ fn of_a_set_only_so_much_is_asked_as_it_needs_to_be_decoded() {
     let asked = asked(&mut world, 400);
     let windows: Vec<_> = asked
         .iter()
-        .filter(|(_, ask)| matches!(ask, Ask::Window { .. }))
+        .filter(|(_, repair_type)| matches!(repair_type, RepairType::Window { .. }))
         .collect();
     assert!(
-        windows.iter().all(|(_, ask)| *ask == Ask::Window { slot, index: 31 }),
+        windows
+            .iter()
+            .all(|(_, repair_type)| *repair_type == RepairType::Window { slot, index: 31 }),
         "{windows:?}"
     );
 }
@@ -180,7 +183,7 @@ fn slots_below_the_one_told_are_left_alone_and_so_are_their_ancestors() {
     world.input(NODE, Input::RepairFrom(high));
     let later = asked(&mut world, 1_000);
     assert!(
-        !later.is_empty() && later.iter().all(|(_, ask)| ask.slot() == high),
+        !later.is_empty() && later.iter().all(|(_, repair_type)| repair_type.slot() == high),
         "{later:?}"
     );
     world.input(NODE, Input::RepairFrom(high.next()));
@@ -188,12 +191,15 @@ fn slots_below_the_one_told_are_left_alone_and_so_are_their_ancestors() {
     assert_eq!(asked(&mut world, 1_000), [], "nothing to do");
     world.input(NODE, Input::RepairFrom(Slot::ZERO));
     let all = asked(&mut world, 1_000);
-    let orphan = |slot: Slot| all.iter().any(|(_, ask)| *ask == Ask::Orphan { slot });
+    let orphan = |slot: Slot| {
+        all.iter()
+            .any(|(_, repair_type)| *repair_type == RepairType::Orphan { slot })
+    };
     assert!(orphan(low.previous().unwrap()) && orphan(high.previous().unwrap()));
     assert!(
         [low, high]
             .iter()
-            .all(|slot| all.iter().any(|(_, ask)| ask.slot() == *slot))
+            .all(|slot| all.iter().any(|(_, repair_type)| repair_type.slot() == *slot))
     );
 }
 
@@ -209,19 +215,26 @@ fn a_tick_keeps_to_its_budget_and_no_slot_gets_it_all() {
         receive(&mut world, &shreds[639..]);
     }
     let now = world.now.after(TICK);
-    let asks = tick(&mut world, now);
+    let repair_types = tick(&mut world, now);
     let of = |slot: &Slot| {
-        asks.iter()
-            .filter(|(_, ask)| ask.slot() == *slot && !matches!(ask, Ask::Orphan { .. }))
+        repair_types
+            .iter()
+            .filter(|(_, repair_type)| repair_type.slot() == *slot && !matches!(repair_type, RepairType::Orphan { .. }))
             .count()
     };
-    assert_eq!(asks.len(), REPAIR_BUDGET);
+    assert_eq!(repair_types.len(), REPAIR_BUDGET);
     assert!(slots.iter().all(|slot| of(slot) >= REPAIR_BUDGET / 8), "each its share");
     assert!(
         of(&slots[0]) > of(&slots[4]),
         "what is left goes to the slot nearest the root"
     );
-    assert!(asks.iter().filter(|(_, ask)| matches!(ask, Ask::Orphan { .. })).count() <= 8);
+    assert!(
+        repair_types
+            .iter()
+            .filter(|(_, repair_type)| matches!(repair_type, RepairType::Orphan { .. }))
+            .count()
+            <= 8
+    );
     assert_eq!(world.nodes[NODE].turbine.metrics().repair_over_budget, 1);
 }
 
@@ -240,7 +253,7 @@ fn asked_of(world: &mut World, slot: Slot, ms: u64) -> [usize; 4] {
         for effect in out {
             if let Effect::SendRepair { bytes, .. } = effect
                 && let Ok(Packet::Request(request, _)) = Packet::decode(&bytes)
-                && request.ask.slot() == slot
+                && request.repair_type.slot() == slot
             {
                 let asked = world.nodes.iter().position(|node| node.key() == request.recipient);
                 times[asked.unwrap()] += 1;
@@ -301,9 +314,9 @@ fn a_response_with_a_wrong_nonce_or_from_elsewhere_is_never_parsed() {
     let shreds = block(&world, slot, &[0, 32]);
     receive(&mut world, &shreds[..1]);
     let now = world.now.after(TICK);
-    let asks = tick(&mut world, now);
-    let window = |(_, ask): &&(u32, Ask)| matches!(ask, Ask::Window { .. });
-    let (nonce, Ask::Window { index, .. }) = *asks.iter().find(window).unwrap() else {
+    let repair_types = tick(&mut world, now);
+    let window = |(_, repair_type): &&(u32, RepairType)| matches!(repair_type, RepairType::Window { .. });
+    let (nonce, RepairType::Window { index, .. }) = *repair_types.iter().find(window).unwrap() else {
         panic!()
     };
     let before = world.nodes[NODE].turbine.metrics();

@@ -12,8 +12,8 @@ use std::{
     time::Duration,
 };
 use sundog_turbine::{
-    DeadReason, DuplicateReason, Effect, EpochInfo, FecSet, Input, SendKind, Sender, ShredSource, Shredder, Timeline,
-    Turbine, TurbineConfig,
+    DeadReason, DuplicateReason, Effect, EpochInfo, FecSet, Input, SendKind, Sender, ShredSource, ShredTimeline,
+    Shredder, Turbine, TurbineConfig,
 };
 use sundog_types::{
     Epoch, Hash, Machine as _, Now, Pubkey, ShredIndex, Slot,
@@ -83,7 +83,7 @@ pub(crate) struct Node {
     pub duplicate: Vec<Slot>,
     /// How leaders contradicted themselves, with the proof for others.
     pub conflicts: BTreeMap<(Slot, DuplicateReason), Option<Bytes>>,
-    pub timelines: Vec<Timeline>,
+    pub timelines: Vec<ShredTimeline>,
     /// What peers agreed on about the ancestors of each slot.
     pub ancestors: BTreeMap<Slot, Vec<(Slot, Hash)>>,
     pub retransmitted: BTreeMap<Bytes, u32>,
@@ -284,7 +284,7 @@ impl World {
         let sets = self.block(slot, parent, batches);
         let leader = self.leader(slot);
         for set in sets {
-            self.input(leader, Input::Own { set });
+            self.input(leader, Input::Broadcast { set });
         }
     }
 
@@ -330,7 +330,7 @@ impl World {
                     let (id, outcome) = job.run();
                     self.input(number, Input::Recovered { id, outcome });
                 }
-                Effect::Timeline { timeline, .. } => node.timelines.push(*timeline),
+                Effect::ShredTimeline { timeline, .. } => node.timelines.push(*timeline),
                 Effect::Send {
                     addresses, shred, kind, ..
                 } => {

@@ -139,7 +139,7 @@ impl Ledger {
         })
     }
 
-    /// What a node reads for [`sundog_turbine::sync::LoadWhat::Range`].
+    /// What a node reads for [`sundog_turbine::sync::LoadTarget::Range`].
     pub(crate) fn range(&self, from: Slot, count: u64, bytes_max: usize) -> (Vec<StoredBlock>, Slot) {
         let end = from.saturating_add(count);
         let (mut blocks, mut bytes) = (Vec::new(), 0);

@@ -7,7 +7,7 @@ use crate::sync::{
 use bytes::Bytes;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_turbine::sync::{
-    BulkSync, ChainState, Effect, FRAME_BYTES_AIM, Hello, Input, LOADS_MAX, LinkId, LoadWhat, Loaded, Message,
+    BulkSync, ChainState, Effect, FRAME_BYTES_AIM, Hello, Input, LOADS_MAX, LinkId, LoadTarget, Loaded, Message,
     OPEN_PER_LINK, PEERS_MAX, PeerEntry, Refusal, StoredBlock, SyncConfig, WANTED_MAX,
 };
 use sundog_types::{
@@ -392,7 +392,7 @@ fn a_request_is_cut_to_the_root_and_a_large_block_into_frames() {
     let bytes_max = config().answer_bytes;
     assert_eq!(
         what,
-        Some(LoadWhat::Range {
+        Some(LoadTarget::Range {
             from: Slot::new(490),
             count: 11,
             bytes_max

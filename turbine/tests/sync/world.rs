@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 use sundog_turbine::sync::{
-    BulkSync, ChainState, Effect, Held, Hello, Input, LinkId, LoadWhat, Loaded, Message, Refusal, Role, StoredBlock,
+    BulkSync, ChainState, Effect, Held, Hello, Input, LinkId, LoadTarget, Loaded, Message, Refusal, Role, StoredBlock,
     SyncConfig,
 };
 use sundog_types::{
@@ -412,11 +412,11 @@ pub(crate) fn peer(node: &Node) -> Peer {
 }
 
 impl Node {
-    fn load(&self, id: u64, what: LoadWhat) -> Input {
+    fn load(&self, id: u64, what: LoadTarget) -> Input {
         let lowest = self.chain.lowest;
         let (mut blocks, next) = match what {
-            LoadWhat::Range { from, count, bytes_max } => self.ledger.range(from, count, bytes_max),
-            LoadWhat::Block { slot, block_id } => {
+            LoadTarget::Range { from, count, bytes_max } => self.ledger.range(from, count, bytes_max),
+            LoadTarget::Block { slot, block_id } => {
                 let held = self.ledger.0.get(&slot).is_some_and(|block| block.id == block_id);
                 (
                     self.ledger.stored(slot).filter(|_| held).into_iter().collect(),
@@ -424,7 +424,7 @@ impl Node {
                 )
             }
         };
-        let is_range = matches!(what, LoadWhat::Range { .. });
+        let is_range = matches!(what, LoadTarget::Range { .. });
         let root = self.chain.root;
         match self.lie {
             Lie::Omits if is_range => blocks.retain(|block| block.slot.get() % 7 != 0 || block.slot == root),

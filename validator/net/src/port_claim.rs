@@ -43,14 +43,14 @@ impl PortClaim {
     /// # Errors
     /// If there are none.
     pub fn take(start: u16) -> anyhow::Result<Self> {
-        Ok(Self::take_row(start, 1)?.remove(0))
+        Ok(Self::take_consecutive(start, 1)?.remove(0))
     }
 
     /// Makes this many claims in a row. Between the ports of two neighbors there is one that stays bound.
     ///
     /// # Errors
     /// If there are not so many.
-    pub fn take_row(start: u16, claims: usize) -> anyhow::Result<Vec<Self>> {
+    pub fn take_consecutive(start: u16, claims: usize) -> anyhow::Result<Vec<Self>> {
         let file = std::fs::read_to_string(EPHEMERAL_RANGE_FILE).unwrap_or_default();
         Self::within(LOWEST_PORT..ephemeral_start(&file), start, claims)
     }
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn claims_in_a_row_are_adjacent_and_all_or_none() {
-        let row = PortClaim::take_row(9, 3).expect("free ports");
+        let row = PortClaim::take_consecutive(9, 3).expect("free ports");
         let firsts: Vec<u16> = row.iter().map(|claim| claim.port(0)).collect();
         assert_eq!(
             firsts,

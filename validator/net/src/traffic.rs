@@ -108,7 +108,7 @@ sundog_types::reasons! {
 
 sundog_types::reasons! {
     /// Why a message was not sent.
-    pub enum Unsent {
+    pub enum SendFailure {
         /// Its peer did not answer, or its connection ended.
         Unreachable = "unreachable",
         /// Its peer failed recently, and the backoff is not over.
@@ -169,10 +169,10 @@ pub struct Traffic {
     bytes: [AtomicU64; TrafficKind::COUNT],
     refused: [AtomicU64; Refused::COUNT],
     operator_refusals: [AtomicU64; OperatorRefusal::COUNT],
-    unsent: [AtomicU64; Unsent::COUNT],
+    unsent: [AtomicU64; SendFailure::COUNT],
     ended: [AtomicU64; Ended::COUNT],
     /// Links of bulk sync, and what was refused there.
-    pub sync: super::sync::tally::Tally,
+    pub sync: super::sync::tally::SyncCounters,
 }
 
 impl Traffic {
@@ -211,13 +211,13 @@ impl Traffic {
     }
 
     /// Counts messages that were not sent.
-    pub fn lose(&self, why: Unsent, messages: usize) {
+    pub fn lose(&self, why: SendFailure, messages: usize) {
         self.unsent[why as usize].fetch_add(messages as u64, Ordering::Relaxed);
     }
 
     /// Messages not sent so far for a reason.
     #[must_use]
-    pub fn unsent(&self, why: Unsent) -> u64 {
+    pub fn unsent(&self, why: SendFailure) -> u64 {
         self.unsent[why as usize].load(Ordering::Relaxed)
     }
 

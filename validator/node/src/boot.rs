@@ -5,11 +5,11 @@ use crate::{
     checks::Checks,
     cluster::Cluster,
     config::{Config, Restrictions, Voter},
-    consensus::{Consensus, alpenglow::Alpenglow, chain_view::Origin, tower::TowerBft},
-    failover::inheritance::{Heir, SavedVotes},
+    consensus::{Consensus, alpenglow::Alpenglow, chain_view::ConsensusInit, tower::TowerBft},
+    failover::inheritance::{SavedVotes, TowerSuccessor},
     job::{
         load::last_shred,
-        replay::{Tally, meta_of},
+        replay::{BlockStats, meta_of},
     },
     node::Node,
     policies::Policies,
@@ -21,11 +21,11 @@ use crate::{
         ledger_replay::{LedgerReplay, STORED_SLOTS_MAX},
         progress::Frozen,
     },
-    restart::{self, RestartOrder, WayBack},
+    restart::{self, RestartOrder, Rollback},
     roots::{Roots, schedules::Schedules},
     storage::{
         Storage,
-        retention::{Kept, Retention},
+        retention::{RetainedBlocks, Retention},
     },
     sync::CatchUp,
     timing::Timing,
@@ -203,7 +203,7 @@ impl Boot {
         let saved = self.tower.as_deref();
         let are_votes_void =
             has_new_hard_fork || saved.is_some_and(|saved| restarts.void_tower == Some(restart::fingerprint(saved)));
-        let origin = Origin {
+        let init = ConsensusInit {
             config: &config,
             root: &root,
             restarts: &restarts,
@@ -212,7 +212,7 @@ impl Boot {
             may_vote_without: self.tower_policy.vote_without,
             is_replaying_ledger: ledger_replay.is_running(),
         };
-        let (consensus, last_vote) = self.consensus(&origin, &ledger)?;
+        let (consensus, last_vote) = self.consensus(&init, &ledger)?;
 
         // The record of led slots may be gone with an old ledger, so no slot up to the last vote is led again. Nor is
         // any slot up to the last hard fork.
@@ -275,7 +275,7 @@ impl Boot {
                 wait,
                 ..Cluster::default()
             },
-            storage: Storage::new(Kept::new(self.retention, &ledger, root.slot())?, ledger),
+            storage: Storage::new(RetainedBlocks::new(self.retention, &ledger, root.slot())?, ledger),
             checks: Checks::default(),
             publisher: Publisher::new(now),
             counters: Default::default(),
@@ -297,12 +297,12 @@ impl Boot {
 
         let restarts = ledger.restarts()?;
         let root = self.root(&ledger, &restarts.forks)?;
-        let heir = Heir {
+        let successor = TowerSuccessor {
             identity: &self.identity,
             vote_account: voter.account,
             tower: self.tower.as_deref(),
         };
-        let Some(inherited) = heir.inherit(others, &root, &restarts) else {
+        let Some(inherited) = successor.inherit(others, &root, &restarts) else {
             return Ok(None);
         };
         self.tower = Some(inherited.bytes);
@@ -312,25 +312,25 @@ impl Boot {
     /// Restores the chain's consensus protocol. Also returns the slot of the last saved vote.
     pub(crate) fn consensus(
         &self,
-        origin: &Origin<'_>,
+        init: &ConsensusInit<'_>,
         ledger: &Ledger,
     ) -> Result<(Consensus, Option<Slot>), BootError> {
-        let is_voting = origin.config.active_vote_account(origin.root).is_some();
-        if self.tower_policy.require && is_voting && origin.saved.is_none() && !origin.are_votes_void {
-            return Err(BootError::NoTower(origin.config.identity));
+        let is_voting = init.config.active_vote_account(init.root).is_some();
+        if self.tower_policy.require && is_voting && init.saved.is_none() && !init.are_votes_void {
+            return Err(BootError::NoTower(init.config.identity));
         }
 
-        Ok(match origin.root.consensus() {
+        Ok(match init.root.consensus() {
             ConsensusKind::Tower => {
-                let (tower, last_vote) = TowerBft::restore(origin)?;
+                let (tower, last_vote) = TowerBft::restore(init)?;
                 (Consensus::Tower(Box::new(tower)), last_vote)
             }
             ConsensusKind::Alpenglow => {
                 // The root of a hard fork is stored without its block id.
-                if let Some(outline) = ledger.outline(origin.root.slot())? {
-                    origin.root.set_block_id(outline.id());
+                if let Some(outline) = ledger.outline(init.root.slot())? {
+                    init.root.set_block_id(outline.id());
                 }
-                let (alpenglow, last_vote) = Alpenglow::restore(origin)?;
+                let (alpenglow, last_vote) = Alpenglow::restore(init)?;
                 (Consensus::Alpenglow(Box::new(alpenglow)), last_vote)
             }
         })
@@ -438,15 +438,15 @@ impl Boot {
 
         // A node that only joins fetches what it lacks; one that starts the cluster must have the block.
         let fetches_block = self.restart.wait_at.is_none() && !restart::has_block(ledger, &root, slot)?;
-        let way = if fetches_block {
-            WayBack::none(root, forks.clone())
+        let rollback = if fetches_block {
+            Rollback::none(root, forks.clone())
         } else {
-            restart::way_back(scheme, ledger, root, &forks, slot)?
+            restart::prepare_rollback(scheme, ledger, root, &forks, slot)?
         };
 
         // Check before writing, so that a mismatch leaves the ledger unchanged.
-        self.check_expected_bank_hash(&way.bank)?;
-        let bank = way.go((&*self.store, ledger), slot, self.tower.as_deref())?;
+        self.check_expected_bank_hash(&rollback.bank)?;
+        let bank = rollback.commit((&*self.store, ledger), slot, self.tower.as_deref())?;
         tracing::info!(%slot, root = %bank.slot(), bank_hash = %bank.hash(), hard_forks = %forks, "restarted with a hard fork");
         Ok(BootRoot {
             root: bank,
@@ -506,7 +506,7 @@ impl Boot {
         sundog_ledger::set_root(&mut batch, bank.slot(), &[]);
         let meta = SlotMeta {
             previous_blockhash: Hash::default(),
-            ..meta_of(&bank, Tally::default())
+            ..meta_of(&bank, BlockStats::default())
         };
         sundog_ledger::put_meta(&mut batch, bank.slot(), &meta);
         sundog_ledger::put_header(&mut batch, bank.slot(), &bank.header());

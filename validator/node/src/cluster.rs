@@ -70,7 +70,7 @@ impl Cluster {
         let online_stake = Box::new(wait.online_stake.clone());
         if online_stake.suffices() {
             self.wait = None;
-            return Some(Event::GoesOn(online_stake));
+            return Some(Event::ClusterResumed(online_stake));
         }
         if is_report_due {
             Some(Event::Waiting(online_stake))

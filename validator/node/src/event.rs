@@ -1,6 +1,6 @@
 //! What a node reports to its log and its subscribers.
 
-use crate::{consensus::tower::report::Divergence, job::replay::Tally, waiting::OnlineStake};
+use crate::{consensus::tower::report::Divergence, job::replay::BlockStats, waiting::OnlineStake};
 use std::sync::Arc;
 use sundog_ledger::FrozenBlock;
 use sundog_turbine::sync::Progress;
@@ -23,7 +23,7 @@ pub enum Event {
         slot: Slot,
         parent: Slot,
         /// How it arrived, and how long it took from its first shred to frozen.
-        tally: Tally,
+        stats: BlockStats,
         transactions: u64,
         bank_hash: Hash,
         /// The node's root then.
@@ -72,11 +72,11 @@ pub enum Event {
     /// The cluster is restarting, and too little of the stake is online yet.
     Waiting(Box<OnlineStake>),
     /// Enough of the stake is online: the cluster goes on.
-    GoesOn(Box<OnlineStake>),
+    ClusterResumed(Box<OnlineStake>),
     /// Nobody can make another block.
     Leaderless(Leaderless),
     /// Gossip found a problem that keeps this node apart from others.
-    Gossip(sundog_gossip::Trouble),
+    Gossip(sundog_gossip::HealthWarning),
     /// The leader of a slot equivocated, as this contradiction shows.
     Duplicate { slot: Slot, why: String },
     /// Under Alpenglow, this node cast a vote, which makes it `mine`, or verified a peer's.
@@ -94,19 +94,19 @@ impl Event {
             Self::BlockComplete {
                 slot,
                 parent,
-                tally,
+                stats,
                 transactions,
                 bank_hash,
                 block,
                 ..
             } => {
-                crate::block_work::log_production(block, tally.shreds);
-                let Tally {
+                crate::block_work::log_production(block, stats.shreds);
+                let BlockStats {
                     shreds,
                     recovered,
                     repaired,
                     ms,
-                } = tally;
+                } = stats;
                 let txs = transactions;
                 tracing::info!(%slot, %parent, shreds, recovered, repaired, txs, ms, %bank_hash, "block complete");
             }
@@ -149,7 +149,7 @@ impl Event {
             Self::Waiting(online) => {
                 tracing::info!(slot = %online.slot, percent = online.percent(), "waiting for supermajority: {online}")
             }
-            Self::GoesOn(online) => {
+            Self::ClusterResumed(online) => {
                 tracing::info!(slot = %online.slot, percent = online.percent(), "the cluster goes on: {online}")
             }
             Self::Leaderless(leaderless) => tracing::error!("{leaderless}"),

@@ -1,13 +1,13 @@
 //! The state that a part reads, at genesis, for tests that run the part without a node.
 
 use crate::{
-    Boot, Frozen, GossipSettings, RestartOrder, Retention, Slots, SyncBounds, Timing, TowerPolicy, Voter,
+    BankForks, Boot, Frozen, GossipSettings, RestartOrder, Retention, SyncBounds, Timing, TowerPolicy, Voter,
     cluster::Cluster,
     config::Config,
     consensus::chain_view::ChainView,
     producer::BlockProducer,
     roots::schedules::Schedules,
-    slot_clock::{SlotClock, lap::Origin, view::ClockView},
+    slot_clock::{SlotClock, lap::ClockAnchor, view::ClockView},
 };
 use bytes::Bytes;
 use solana_keypair::Keypair;
@@ -101,7 +101,7 @@ pub(crate) struct Fixture {
     pub(crate) now: Now,
     pub(crate) config: Config,
     pub(crate) clock: SlotClock,
-    pub(crate) forks: Slots,
+    pub(crate) forks: BankForks,
     pub(crate) schedules: Schedules,
     pub(crate) turbine: Turbine,
     pub(crate) ledger: Ledger,
@@ -138,14 +138,14 @@ impl Fixture {
             keys,
             now: START,
             clock: SlotClock::new(
-                Origin {
+                ClockAnchor {
                     slot: bank.slot().next(),
                     at: START,
                 },
                 None,
                 boot.genesis.slot_duration(),
             ),
-            forks: Slots::new(Frozen {
+            forks: BankForks::new(Frozen {
                 bank,
                 mine: false,
                 block_id: None,
@@ -202,7 +202,7 @@ impl Fixture {
 }
 
 /// An empty block of another leader.
-pub(crate) fn empty_block(forks: &Slots, slot: u64, parent: u64) -> Frozen {
+pub(crate) fn empty_block(forks: &BankForks, slot: u64, parent: u64) -> Frozen {
     let parent = &forks.get(Slot::new(parent)).expect("the parent is frozen").bank;
     let mut bank = Bank::child(parent, Slot::new(slot), Pubkey::new_from_array([5; 32]));
     while bank.tick_height() < bank.max_tick_height() {

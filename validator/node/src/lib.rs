@@ -89,13 +89,13 @@ pub use fee_payer::fee_payer_problem;
 pub(crate) use job::ShredJob;
 pub use job::{
     Done, Job,
-    replay::{Replay, Replayed, Start, Tally, meta_of},
+    replay::{BlockStats, Replay, Replayed, Start, meta_of},
 };
 pub use node::Node;
 pub use observer::Observer;
 pub use ports::{Effect, Event, Input, Notice, transactions_batch};
-pub use replay::{progress::Frozen, slots::Slots};
-pub use restart::{RestartOrder, agree, blocks_above, way_back};
+pub use replay::{progress::Frozen, slots::BankForks};
+pub use restart::{RestartOrder, agree, blocks_above, prepare_rollback};
 pub use saboteur::Saboteur;
 pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};
 pub use survey::{discard_unrooted, survey};

@@ -318,7 +318,7 @@ fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
             slot = number(slot),
             root = number(root)
         )),
-        Event::GoesOn(online) => Code::ClusterRestarted.event(format!(
+        Event::ClusterResumed(online) => Code::ClusterRestarted.event(format!(
             "resumed from slot {}: {} % of the stake is online",
             number(&online.slot),
             online.percent()

@@ -3,7 +3,7 @@
 //! A node that confirms nothing is either cut off, or part of a cluster that has halted. The stake that it hears from in
 //! gossip tells the two apart: the cluster has halted only if the rest is no quorum.
 
-use crate::{cluster_slot::ClusterSlot, config::Config, replay::slots::Slots};
+use crate::{cluster_slot::ClusterSlot, config::Config, replay::slots::BankForks};
 use std::time::Duration;
 use sundog_types::{ConsensusKind, Now, Pubkey, Slot, health::Readiness, peer::Peer};
 
@@ -27,7 +27,7 @@ pub(crate) struct Reach {
 
 impl Reach {
     /// `peers` are sorted by identity.
-    pub(crate) fn new(now: Now, config: &Config, peers: &[Peer], forks: &Slots) -> Self {
+    pub(crate) fn new(now: Now, config: &Config, peers: &[Peer], forks: &BankForks) -> Self {
         let identity = config.identity;
         // The temporary node of a key rotation has the old identity, but that stake votes elsewhere.
         let is_temporary = config.leads_without_vote && config.voter.is_none();

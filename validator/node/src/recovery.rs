@@ -9,7 +9,7 @@ use crate::{
     boot_error::{BootError, RestartError},
     job::{
         load::last_shred,
-        replay::{Replay, Start, Tally, meta_of},
+        replay::{BlockStats, Replay, Start, meta_of},
     },
     restart::{fingerprint, invalid, leader_of},
     survey::discard_unrooted,
@@ -239,11 +239,11 @@ impl StoppedLedger {
         let block_id = outline.as_ref().map(Outline::id).or_else(|| last.merkle_root().ok());
         bank.set_block_id(block_id.ok_or_else(|| invalid(slot, "it has no block id"))?);
 
-        let tally = Tally {
+        let stats = BlockStats {
             shreds: last.index().get() + 1,
-            ..Tally::default()
+            ..BlockStats::default()
         };
-        let meta = meta_of(&bank, tally);
+        let meta = meta_of(&bank, stats);
         let block = Block {
             slot,
             meta,
@@ -360,7 +360,7 @@ mod tests {
         boot.tower = Some(b"torn".to_vec());
         let signer = boot.signer();
         assert_eq!(
-            boot.start(signer, fixture::START).unwrap().0.slots().root(),
+            boot.start(signer, fixture::START).unwrap().0.bank_forks().root(),
             Slot::new(3)
         );
     }

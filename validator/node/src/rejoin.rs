@@ -113,7 +113,7 @@ pub fn begin_ledger(store: Arc<dyn Store>, Imported { bank, hard_forks }: Import
 ///
 /// # Errors
 /// If the storage fails.
-pub fn carry_over(old: &Ledger, new: Arc<dyn Store>) -> Result<(), BootError> {
+pub fn copy_local_records(old: &Ledger, new: Arc<dyn Store>) -> Result<(), BootError> {
     let forks = Ledger::new(Arc::clone(&new)).restarts()?.forks;
     let void_tower = old.restarts()?.void_tower;
 

@@ -88,8 +88,8 @@ pub(super) fn fingerprint(tower: &[u8]) -> Hash {
     Hash::new_from_array(Sha256::digest(tower).into())
 }
 
-/// A prepared rollback of the ledger. Nothing is written until [`Self::go`].
-pub struct WayBack {
+/// A prepared rollback of the ledger. Nothing is written until [`Self::commit`].
+pub struct Rollback {
     /// The block that will be the root, hashed with the hard forks.
     pub bank: Arc<Bank>,
     /// The slots from the old root to it.
@@ -132,15 +132,15 @@ pub(super) fn has_block(ledger: &Ledger, root: &Bank, slot: Slot) -> Result<bool
 ///
 /// # Errors
 /// If there is no such block, or it is not valid.
-pub fn way_back(
+pub fn prepare_rollback(
     scheme: Scheme,
     ledger: &Ledger,
     root: Arc<Bank>,
     forks: &HardForks,
     slot: Slot,
-) -> Result<WayBack, BootError> {
-    let mut way = WayBack::none(root, forks.clone());
-    let old_root = way.bank.slot();
+) -> Result<Rollback, BootError> {
+    let mut rollback = Rollback::none(root, forks.clone());
+    let old_root = rollback.bank.slot();
     let blocks = if slot == old_root {
         BTreeMap::new()
     } else {
@@ -153,33 +153,34 @@ pub fn way_back(
             let possible = list_restart_slots(old_root, &blocks);
             return Err(RestartError::NotHere { slot, possible }.into());
         };
-        way.chain.push(ancestor);
+        rollback.chain.push(ancestor);
         ancestor = *parent;
     }
-    way.chain.reverse();
+    rollback.chain.reverse();
 
     let verifier = Verifier::of_keys().with_scheme(scheme);
-    let mut leaders = Leaders::new(way.bank.epoch_schedule().clone());
-    for slot in way.chain.clone() {
-        let leader = leader_of(&mut leaders, &way.bank, slot).ok_or_else(|| invalid(slot, "its leader is unknown"))?;
-        way.execute(ledger, slot, leader, &verifier)?;
+    let mut leaders = Leaders::new(rollback.bank.epoch_schedule().clone());
+    for slot in rollback.chain.clone() {
+        let leader =
+            leader_of(&mut leaders, &rollback.bank, slot).ok_or_else(|| invalid(slot, "its leader is unknown"))?;
+        rollback.execute(ledger, slot, leader, &verifier)?;
     }
 
     // Replay mixes the hard fork into a block's bank hash. The root is not replayed, so it is hashed again in place.
-    if way.chain.is_empty() {
-        Arc::get_mut(&mut way.bank)
+    if rollback.chain.is_empty() {
+        Arc::get_mut(&mut rollback.bank)
             .expect("nobody else has it yet")
             .restart_here();
-        sundog_ledger::put_header(&mut way.batch, old_root, &way.bank.header());
-        let bank_hash = way.bank.hash();
+        sundog_ledger::put_header(&mut rollback.batch, old_root, &rollback.bank.header());
+        let bank_hash = rollback.bank.hash();
         if let Some(meta) = ledger.slot_meta(old_root)? {
-            sundog_ledger::put_meta(&mut way.batch, old_root, &SlotMeta { bank_hash, ..meta });
+            sundog_ledger::put_meta(&mut rollback.batch, old_root, &SlotMeta { bank_hash, ..meta });
         }
     }
-    Ok(way)
+    Ok(rollback)
 }
 
-impl WayBack {
+impl Rollback {
     /// Keeps the present root, for a node that lacks the block of the restart and fetches it.
     pub fn none(mut root: Arc<Bank>, forks: HardForks) -> Self {
         Arc::get_mut(&mut root)
@@ -219,7 +220,7 @@ impl WayBack {
         let known = ledger.slot_meta(slot)?.unwrap_or_default();
         let meta = SlotMeta {
             last_index: known.last_index,
-            ..meta_of(&bank, super::Tally::default())
+            ..meta_of(&bank, super::BlockStats::default())
         };
         sundog_ledger::put_meta(&mut self.batch, slot, &meta);
         self.bank = Arc::from(bank);
@@ -228,7 +229,7 @@ impl WayBack {
 
     /// Purges what is above the slot of the restart, then writes all the rest at once. If it is interrupted before
     /// that, the ledger only lacks blocks that would have been purged anyway.
-    pub fn go(
+    pub fn commit(
         mut self,
         (store, ledger): (&dyn Store, &Ledger),
         restarted_at: Slot,

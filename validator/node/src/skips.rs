@@ -1,25 +1,25 @@
 //! Counts the recent slots that have no block on the confirmed chain, for the cluster's diagnosis.
 
-use crate::replay::slots::Slots;
+use crate::replay::slots::BankForks;
 use std::collections::VecDeque;
 use sundog_reports::telemetry::{Cause, Hold, SKIP_WINDOW_SLOTS};
 use sundog_types::Slot;
 
 #[derive(Default)]
-pub(crate) struct Skips {
+pub(crate) struct SkipRate {
     /// The slot and height of confirmed blocks, ascending. Only the first is older than the window, which bounds them.
     blocks: VecDeque<(Slot, u64)>,
 }
 
-impl Skips {
-    pub(crate) fn follow(&mut self, confirmed: Slot, forks: &Slots) {
+impl SkipRate {
+    pub(crate) fn follow(&mut self, confirmed: Slot, forks: &BankForks) {
         if let Some(block) = forks.get(confirmed) {
             self.add(confirmed, block.bank.block_height());
         }
     }
 
     /// Reports the skipped slots if they are over a third, once the node has seen a whole window.
-    pub(crate) fn hold(&self) -> Option<Hold> {
+    pub(crate) fn diagnosis(&self) -> Option<Hold> {
         let (first, first_height) = self.blocks.front()?;
         let (last, last_height) = self.blocks.back()?;
         if last.get() - first.get() < SKIP_WINDOW_SLOTS {
@@ -57,12 +57,12 @@ mod tests {
     use super::*;
 
     fn report(slots: impl Iterator<Item = u64>) -> Option<String> {
-        let mut skips = Skips::default();
+        let mut skips = SkipRate::default();
         for (slot, height) in slots.zip(0..) {
             skips.add(Slot::new(slot), height);
             assert!(skips.blocks.len() as u64 <= SKIP_WINDOW_SLOTS + 1);
         }
-        skips.hold().map(|hold| hold.text)
+        skips.diagnosis().map(|hold| hold.text)
     }
 
     #[test]

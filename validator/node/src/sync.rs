@@ -9,7 +9,7 @@ use crate::{
     job::{Job, load::lowest},
     outbox::Outbox,
     ports::{self, Event},
-    replay::slots::{SLOTS_MAX, Slots},
+    replay::slots::{BankForks, SLOTS_MAX},
 };
 use std::sync::Arc;
 use sundog_ledger::Ledger;
@@ -52,14 +52,14 @@ impl RefusalLog {
 /// What bulk sync reads.
 pub(crate) struct SyncView<'a> {
     pub(crate) now: Now,
-    pub(crate) forks: &'a Slots,
+    pub(crate) forks: &'a BankForks,
     pub(crate) turbine: &'a Turbine,
     pub(crate) ledger: &'a Ledger,
     pub(crate) unwritten_roots: &'a Arc<Vec<Slot>>,
 }
 
 /// Where this node stands in the cluster.
-pub(crate) struct Standing {
+pub(crate) struct SyncPosition {
     pub(crate) tip: Slot,
     /// The highest slot that more than a third of the stake has voted for.
     pub(crate) voted: Slot,
@@ -75,7 +75,7 @@ pub(crate) enum Effect {
         slot: Slot,
         shreds: Vec<Shred<Signed>>,
     },
-    /// The node has caught up further, so report its standing.
+    /// The node has caught up further, so report its position.
     Applied,
 }
 
@@ -180,7 +180,7 @@ impl CatchUp {
     }
 
     /// If bulk sync fetched this block and it is frozen, the node has caught up to there.
-    pub(crate) fn block_frozen(&mut self, slot: Slot, forks: &Slots, out: &mut Out) {
+    pub(crate) fn block_frozen(&mut self, slot: Slot, forks: &BankForks, out: &mut Out) {
         if forks.get(slot).is_some() && self.fetched.remove(&slot).is_some() {
             self.applied = self.applied.max(slot);
             out.push(Effect::Applied);
@@ -193,16 +193,16 @@ impl CatchUp {
     /// what it has beyond that may be on a fork that the cluster has abandoned.
     pub(crate) fn update(
         &mut self,
-        standing: &Standing,
-        forks: &Slots,
+        position: &SyncPosition,
+        forks: &BankForks,
         out: &mut Vec<ports::Effect>,
     ) -> Option<ChainState> {
-        let Standing {
+        let SyncPosition {
             tip,
             voted,
             lag,
             retained,
-        } = *standing;
+        } = *position;
         let root = forks.root();
         let is_syncing = self.machine.is_syncing();
         self.applied = self.applied.max(root);

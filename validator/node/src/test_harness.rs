@@ -151,7 +151,7 @@ impl TestHarness {
     pub(super) fn block(&self, slot: u64, parent: u64) -> Vec<Shred<Signed>> {
         let bank = &self
             .node
-            .slots()
+            .bank_forks()
             .get(Slot::new(parent))
             .expect("the parent is executed")
             .bank;
@@ -184,7 +184,7 @@ impl TestHarness {
             .expect("one of them leads");
         let parent_id = self
             .node
-            .slots()
+            .bank_forks()
             .get(Slot::new(parent))
             .and_then(|parent| parent.block_id);
         let version = self.node.config.shred_version;
@@ -211,7 +211,7 @@ impl TestHarness {
                 .collect();
             self.give(Input::Stored { shreds });
             assert!(
-                self.node.slots().get(Slot::new(slot)).is_some(),
+                self.node.bank_forks().get(Slot::new(slot)).is_some(),
                 "slot {slot} is executed"
             );
             parent = slot;
@@ -234,7 +234,10 @@ impl TestHarness {
 
     /// The bank hash of a block, if it is executed.
     pub(super) fn hash(&self, slot: u64) -> Option<Hash> {
-        self.node.slots().get(Slot::new(slot)).map(|frozen| frozen.bank.hash())
+        self.node
+            .bank_forks()
+            .get(Slot::new(slot))
+            .map(|frozen| frozen.bank.hash())
     }
 
     /// The events since the last call: the dumped slots, and what was reported about duplicates.

@@ -123,7 +123,7 @@ pub struct View {
     /// The transactions from RPC that wait to land.
     pub backlog: sundog_gulfstream::Backlog,
     /// The priority that a transaction must clearly exceed to overtake the backlog, if any can.
-    pub overtaking_priority: Option<u64>,
+    pub backlog_bypass_priority: Option<u64>,
     /// The producer's queue. [`Self::leader_queue`] adds when the node leads next.
     pub queue: LeaderQueue,
     /// What became of the bundles from this node's RPC.
@@ -173,12 +173,12 @@ impl View {
     /// Whether a transaction that [`Self::takes`] refuses is accepted after all, because it pays enough to overtake the
     /// backlog.
     #[must_use]
-    pub fn lets_overtake(&self, handed_in: u64, packet: &[u8]) -> bool {
+    pub fn bypasses_backlog(&self, handed_in: u64, packet: &[u8]) -> bool {
         let waiting = self.backlog.waiting + handed_in.saturating_sub(self.backlog.submitted);
         if waiting >= SUBMISSIONS_MAX as u64 {
             return false;
         }
-        let Some(priority) = self.overtaking_priority else {
+        let Some(priority) = self.backlog_bypass_priority else {
             return false;
         };
 
@@ -420,7 +420,7 @@ pub(crate) struct Publisher {
     pub(crate) gossip: Arc<GossipNow>,
     gossip_since: Option<Now>,
     samples: Samples,
-    pub(crate) skips: crate::skips::Skips,
+    pub(crate) skips: crate::skips::SkipRate,
     pub(crate) replay_times: Histogram,
     pub(crate) activity: Activity,
     pub(crate) last_busy_slot: Slot,

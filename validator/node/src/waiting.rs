@@ -55,7 +55,7 @@ impl Wait {
     }
 
     /// Notes a node that is on another shred version.
-    pub(super) fn note_elsewhere(&mut self, address: SocketAddr, version: u16) {
+    pub(super) fn note_other_shred_version(&mut self, address: SocketAddr, version: u16) {
         let elsewhere = &mut self.online_stake.elsewhere;
         if elsewhere.len() < ELSEWHERE_MAX || elsewhere.contains_key(&address) {
             elsewhere.insert(address, version);
@@ -185,7 +185,7 @@ mod tests {
     #[test]
     fn the_wait_reports_the_missing_nodes_every_ten_seconds() {
         let mut wait = Wait::at(Slot::new(40));
-        wait.note_elsewhere(([127, 0, 0, 1], 8_010).into(), 99);
+        wait.note_other_shred_version(([127, 0, 0, 1], 8_010).into(), 99);
         assert_eq!(refresh(&mut wait, START, &[2]), (false, true));
         assert_eq!(
             refresh(&mut wait, START.after(Duration::from_secs(9)), &[2]),
@@ -232,9 +232,9 @@ mod tests {
     fn nodes_on_another_shred_version_are_remembered_up_to_a_limit() {
         let mut wait = Wait::at(Slot::new(40));
         for port in 0..1_000 {
-            wait.note_elsewhere(([127, 0, 0, 1], port).into(), 99);
+            wait.note_other_shred_version(([127, 0, 0, 1], port).into(), 99);
         }
-        wait.note_elsewhere(([127, 0, 0, 1], 3).into(), 98);
+        wait.note_other_shred_version(([127, 0, 0, 1], 3).into(), 98);
         refresh(&mut wait, START, &[]);
         assert_eq!(wait.online_stake.elsewhere.len(), ELSEWHERE_MAX);
         assert_eq!(wait.online_stake.elsewhere[&([127, 0, 0, 1], 3).into()], 98);

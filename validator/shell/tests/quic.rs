@@ -20,11 +20,11 @@ use sundog_backend::handles::{
 use sundog_faults::{Flow, PeerRules, Rules};
 use sundog_gulfstream::Source;
 use sundog_net::{
-    faults::{Done, Faults, QuicSocket},
+    faults::{Faults, InjectedFault, QuicSocket},
     inbox::PeerStake,
     quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
     tls::Credentials,
-    traffic::{Ended, Refused, Traffic, TrafficKind, Unsent},
+    traffic::{Ended, Refused, SendFailure, Traffic, TrafficKind},
     udp::{self, Arrival, Outgoing, OutgoingShred},
 };
 use sundog_node::Input;
@@ -469,10 +469,10 @@ async fn a_peer_that_takes_nothing_loses_its_shreds_and_nobody_waits_for_it() {
     // What does not fit the backlog is lost, and later what waits for a new handshake is bounded, too.
     // Shreds that wait for a handshake count as unreachable only once it has failed.
     let reasons = [
-        Unsent::SlowPeer,
-        Unsent::BackingOff,
-        Unsent::Waiting,
-        Unsent::Unreachable,
+        SendFailure::SlowPeer,
+        SendFailure::BackingOff,
+        SendFailure::Waiting,
+        SendFailure::Unreachable,
     ];
     let lost = |traffic: &Traffic| reasons.iter().map(|reason| traffic.unsent(*reason)).sum::<u64>();
     sender
@@ -585,12 +585,12 @@ async fn an_address_whose_places_are_held_by_stake_is_refused_before_the_handsha
     let (second, _ends) = Peer::turbine(&key(3), FAST);
     second.dialer.send(receiver.address, None, shred(2));
     second
-        .eventually("refused", |traffic| traffic.unsent(Unsent::Unreachable) == 1)
+        .eventually("refused", |traffic| traffic.unsent(SendFailure::Unreachable) == 1)
         .await;
     assert_eq!(receiver.traffic.refused(Refused::ConnectionOfAddress), 1);
     second.dialer.send(receiver.address, None, shred(3));
     assert_eq!(
-        second.traffic.unsent(Unsent::BackingOff),
+        second.traffic.unsent(SendFailure::BackingOff),
         1,
         "a peer that refused is left alone for a while"
     );
@@ -628,9 +628,9 @@ async fn links_to_addresses_where_nobody_answers_are_bounded() {
         sender
             .dialer
             .send(SocketAddr::from((Ipv4Addr::LOCALHOST, 1 + number)), None, shred(1));
-        assert!(sender.dialer.links_kept() <= 4);
+        assert!(sender.dialer.cached_links() <= 4);
     }
-    assert_eq!(sender.traffic.unsent(Unsent::LinksFull), 96);
+    assert_eq!(sender.traffic.unsent(SendFailure::LinksFull), 96);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -664,7 +664,9 @@ async fn below_quic_a_peer_that_is_not_heard_is_lost_and_heard_again_on_the_same
         .expect("good rules");
     send(2);
     receiver
-        .eventually("the second shred is not heard", |_| faults.done(Done::Unheard) > 0)
+        .eventually("the second shred is not heard", |_| {
+            faults.injected(InjectedFault::Unheard) > 0
+        })
         .await;
     assert_eq!(receiver.traffic.counted(TrafficKind::TurbineQuicIn).0, 1);
 

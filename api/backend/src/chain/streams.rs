@@ -12,7 +12,7 @@ use sundog_cheats::Timeline;
 use sundog_ledger::FrozenBlock;
 use sundog_rpc::{BankView, Budget, Chain as _, Commitment, History as _, Origin, fork::Footprint};
 use sundog_server::{
-    capped::Capped,
+    capped::LimitedListener,
     connection_limit::{self, ConnectionLimit},
     geyser::{Journal, Server, Source},
     grpc,
@@ -79,7 +79,7 @@ pub(crate) fn write_journal(chain: &NodeChain, news: Result<News, RecvError>) ->
 }
 
 /// Serves gRPC until the runtime ends, within a memory budget that other servers share.
-pub async fn serve(listener: Capped, chain: Arc<NodeChain>, budget: Arc<Budget>) -> std::io::Result<()> {
+pub async fn serve(listener: LimitedListener, chain: Arc<NodeChain>, budget: Arc<Budget>) -> std::io::Result<()> {
     let version = chain.node().version.clone();
     let server = Server::start(chain.journal.subscribe(), chain, version).await;
     grpc::serve(listener, server, budget).await

@@ -136,7 +136,7 @@ pub fn events(event: Event) -> Vec<ChainEvent> {
         | Event::CaughtUp { .. }
         | Event::Stranded { .. }
         | Event::Waiting(_)
-        | Event::GoesOn(_)
+        | Event::ClusterResumed(_)
         | Event::Leaderless(_)
         | Event::Gossip(_)
         | Event::Unpropagated { .. }

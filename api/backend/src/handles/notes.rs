@@ -97,22 +97,22 @@ impl NoteWriter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_gulfstream::{Step, Trail};
+    use sundog_gulfstream::{Step, TransactionTracer};
     use sundog_node::{Event, View};
     use sundog_sim::{World, WorldConfig};
     use sundog_types::{Signature, Slot, lock};
 
     #[test]
     fn a_reader_never_holds_up_the_node_and_nothing_grows_beyond_its_capacity() {
-        let (mut trail, kept) = (Trail::default(), Arc::<Mutex<Notes>>::default());
-        (0..100).for_each(|_| trail.mark(Signature::default(), Step::Held));
+        let (mut tracer, kept) = (TransactionTracer::default(), Arc::<Mutex<Notes>>::default());
+        (0..100).for_each(|_| tracer.mark(Signature::default(), Step::Held));
         let view = World::new(WorldConfig::default()).hosts[0]
             .observed
             .view
             .clone()
             .expect("a view");
         let publish = Effect::Publish(Arc::new(View {
-            marks: trail.take(),
+            marks: tracer.take(),
             ..(*view).clone()
         }));
         let (mut note_writer, reader) = (NoteWriter::new(&Pubkey::default(), Arc::clone(&kept)), lock(&kept));

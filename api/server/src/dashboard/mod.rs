@@ -7,7 +7,7 @@ pub mod page;
 pub use idls::{WorkspaceIdls, decode_with};
 pub use lookup::Lookup;
 
-use crate::{capped::Capped, http_server};
+use crate::{capped::LimitedListener, http_server};
 use axum::{
     Router,
     extract::Request,
@@ -125,7 +125,7 @@ pub fn serve(listener: TcpListener, site: Arc<dyn Site>) -> io::Result<()> {
 
     listener.set_nonblocking(true)?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
-    let listener = Capped::new(listener, CONNECTIONS_MAX, IDLE_TIMEOUT, Arc::default());
+    let listener = LimitedListener::new(listener, CONNECTIONS_MAX, IDLE_TIMEOUT, Arc::default());
     let serving = http_server::serve(listener, move |_, _| router.clone());
 
     std::thread::Builder::new()

@@ -4,7 +4,7 @@ mod lease;
 #[cfg(test)]
 mod tests;
 
-use crate::capped::{Capped, Connection};
+use crate::capped::{Connection, LimitedListener};
 use arc_swap::ArcSwap;
 use lease::Lease;
 use std::{
@@ -75,7 +75,8 @@ impl OperatorPort {
 
     /// Serves requests, and ends the faults whose lease is over, until the runtime ends.
     pub async fn serve(self, listener: TcpListener) {
-        let mut listener = Capped::new(listener, CONNECTIONS_MAX, EXCHANGE_TIMEOUT, Arc::clone(&self.0.traffic));
+        let mut listener =
+            LimitedListener::new(listener, CONNECTIONS_MAX, EXCHANGE_TIMEOUT, Arc::clone(&self.0.traffic));
         let accepting = async {
             loop {
                 let (connection, from) = listener.accept().await;

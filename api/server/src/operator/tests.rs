@@ -91,7 +91,7 @@ fn skip(console: u64, order: u64) -> Request {
 }
 
 fn is_skipping(faults: &Faults) -> bool {
-    faults.conduct().unwrap().has(&Fault::Skip)
+    faults.node_faults().unwrap().has(&Fault::Skip)
 }
 
 #[test]

@@ -11,7 +11,7 @@ use std::{
 };
 use sundog_console::Layout;
 use sundog_faults::notation;
-use sundog_shell::recording::{self, Build, Ending, Listed, Played, recordings};
+use sundog_shell::recording::{self, Build, Ending, Listed, PlaybackSummary, recordings};
 use sundog_terminal::{
     progress::{self, Spinner},
     say, say_json, tell,
@@ -60,7 +60,7 @@ pub(crate) struct ReplayArgs {
 struct Replayed {
     file: String,
     #[serde(flatten)]
-    played: Played,
+    played: PlaybackSummary,
 }
 
 pub(crate) fn run(args: &ReplayArgs, version: &str) -> anyhow::Result<ExitCode> {
@@ -165,7 +165,7 @@ fn replay(files: &[PathBuf], args: &ReplayArgs, this_build: &Build) -> anyhow::R
             .with_context(|| format!("{file} cannot be replayed"))?;
         drop(spinner);
 
-        let Played {
+        let PlaybackSummary {
             inputs,
             blocks,
             slot,
@@ -206,7 +206,7 @@ fn replay(files: &[PathBuf], args: &ReplayArgs, this_build: &Build) -> anyhow::R
 }
 
 fn other_build_note(Replayed { file, played }: &Replayed) -> String {
-    let Played { build, clock_slot, .. } = played;
+    let PlaybackSummary { build, clock_slot, .. } = played;
     let mut note = format!(
         "{file} was recorded by Sundog {build}, which decides differently from this build in slot {clock_slot}.\n\
          That build replays it exactly."

@@ -39,12 +39,12 @@ impl Bundles {
 
             for signature in signatures.iter().cloned() {
                 facts.push(match status["slot"].as_u64().or(status["landed_slot"].as_u64()) {
-                    Some(slot) => Fact::Told {
+                    Some(slot) => Fact::SawLanded {
                         signature,
                         slot,
                         commitment,
                     },
-                    None => Fact::Asked { signature },
+                    None => Fact::Polled { signature },
                 });
             }
         }
@@ -68,14 +68,14 @@ mod tests {
             ..Call::batch()
         };
         let reply = json!({"result": {"value": [null, null, {"bundle_id": "2", "landed_slot": 7}]}});
-        let told = Fact::Told {
+        let told = Fact::SawLanded {
             signature: "s2".into(),
             slot: 7,
             commitment: Commitment::Processed,
         };
         assert_eq!(
             bundles.facts_of(&call, &reply),
-            [Fact::Asked { signature: "s1".into() }, told]
+            [Fact::Polled { signature: "s1".into() }, told]
         );
     }
 }

@@ -101,8 +101,8 @@ impl EventStore {
                 return Some(hash((&transaction.signature, is_acknowledged)));
             }
             Fact::Subscribed { address } | Fact::Unsubscribed { address } => return Some(hash((kind, address))),
-            Fact::Asked { signature } | Fact::NotFound { signature, .. } => (signature, 0, ""),
-            Fact::Told {
+            Fact::Polled { signature } | Fact::NotFound { signature, .. } => (signature, 0, ""),
+            Fact::SawLanded {
                 signature,
                 slot,
                 commitment,

@@ -65,7 +65,7 @@ impl Follower {
                         *until = self.clock.deadline(IN_FLIGHT_BLOCKS);
                     }
                 }
-                Fact::Told {
+                Fact::SawLanded {
                     slot,
                     commitment: Commitment::Processed,
                     ..

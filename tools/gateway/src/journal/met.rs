@@ -8,7 +8,7 @@ use crate::{
 
 impl Record {
     /// Whether the app really experienced the fault of one of this record's events. False if the event has none.
-    pub fn has_met(&self, event: &Event) -> bool {
+    pub fn was_fault_observed(&self, event: &Event) -> bool {
         let Some(fault) = &event.fault else { return false };
         let got_error = event.is_unanswered || event.is_refused;
         let landing = self.landing_of(event);
@@ -39,10 +39,9 @@ impl Record {
             Kind::Silence | Kind::Disconnect | Kind::StreamDrop => self.ended.slot > event.began.slot,
 
             // The history that it got lists somebody else's transaction.
-            Kind::Strangers if event.method == HISTORY => event
-                .facts
-                .iter()
-                .any(|fact| matches!(fact, Fact::Told { signature, .. } if self.sends_of(signature).next().is_none())),
+            Kind::Strangers if event.method == HISTORY => event.facts.iter().any(
+                |fact| matches!(fact, Fact::SawLanded { signature, .. } if self.sends_of(signature).next().is_none()),
+            ),
             // The chain had changed before its request was served. The detail names the account, leader or table.
             Kind::Strangers | Kind::Congestion | Kind::Skip | Kind::FrontRun | Kind::UnrootedTable => {
                 event.detail.is_some()
@@ -72,12 +71,12 @@ impl Record {
         };
         for (_, fact) in self.facts().filter(|(event, _)| event.began > subscription.began) {
             match fact {
-                Fact::Told {
+                Fact::SawLanded {
                     signature, commitment, ..
                 } if signature == wanted => {
                     return *commitment == Commitment::Processed;
                 }
-                Fact::Asked { signature } | Fact::NotFound { signature, .. } if signature == wanted => break,
+                Fact::Polled { signature } | Fact::NotFound { signature, .. } if signature == wanted => break,
                 _ => {}
             }
         }
@@ -105,7 +104,7 @@ mod tests {
     }
 
     fn told(signature: &str, commitment: Commitment) -> Fact {
-        Fact::Told {
+        Fact::SawLanded {
             signature: signature.into(),
             slot: 1,
             commitment,
@@ -137,12 +136,12 @@ mod tests {
 
     fn is_met(fault: &str, facts: &[Fact], landed: Option<u64>) -> bool {
         let record = record(fault, facts, landed);
-        record.has_met(&record.events[0])
+        record.was_fault_observed(&record.events[0])
     }
 
     #[test]
     fn a_notification_is_lost_only_if_the_status_check_came_too_early_and_the_transaction_landed() {
-        let asked = Fact::Asked { signature: "S".into() };
+        let asked = Fact::Polled { signature: "S".into() };
         let confirmed = told("S", Commitment::Confirmed);
         for fault in ["silence@signatureSubscribe:1.1", "disconnect-9@signatureSubscribe:1.1"] {
             let after = |later: &[Fact], landed| is_met(fault, &[&[asked.clone(), sent()], later].concat(), landed);
@@ -174,7 +173,7 @@ mod tests {
         for landed in [None, Some(1)] {
             let mut record = record("gateway-timeout@sendTransaction:1", &[sent()], landed);
             record.events[0].is_unanswered = true;
-            assert_eq!(record.has_met(&record.events[0]), landed.is_some());
+            assert_eq!(record.was_fault_observed(&record.events[0]), landed.is_some());
         }
     }
 

@@ -48,11 +48,11 @@ pub enum Fact {
         is_acknowledged: bool,
     },
     /// It asked about a transaction and learned nothing.
-    Asked { signature: String },
+    Polled { signature: String },
     /// It asked for a confirmed transaction's details and got none.
     NotFound { signature: String, commitment: Commitment },
     /// It learned that a transaction is in a block.
-    Told {
+    SawLanded {
         signature: String,
         slot: u64,
         commitment: Commitment,

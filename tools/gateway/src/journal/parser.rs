@@ -110,7 +110,7 @@ impl Parser {
             ..event_of(&call, at, at)
         };
         match (call.method.as_str(), event.subject.clone()) {
-            ("signatureSubscribe", Some(signature)) => event.facts.push(Fact::Asked { signature }),
+            ("signatureSubscribe", Some(signature)) => event.facts.push(Fact::Polled { signature }),
             ("accountSubscribe" | "logsSubscribe", Some(address)) => event.facts.push(Fact::Subscribed { address }),
             _ => return Some(event),
         }
@@ -149,7 +149,7 @@ impl Parser {
             });
         } else if result["value"].is_object() {
             // Otherwise the value is `receivedSignature`, which does not mean that the transaction is in a block.
-            event.facts.push(Fact::Told {
+            event.facts.push(Fact::SawLanded {
                 signature: subject,
                 slot,
                 commitment,
@@ -158,7 +158,7 @@ impl Parser {
 
         // A logs notification also names its transaction.
         if let Some(signature) = result["value"]["signature"].as_str() {
-            event.facts.push(Fact::Told {
+            event.facts.push(Fact::SawLanded {
                 signature: signature.to_owned(),
                 slot,
                 commitment,
@@ -322,13 +322,13 @@ fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
     let told = |signature: String, status: &Value| match status["slot"].as_u64() {
         Some(slot) => {
             let commitment = Commitment::parse(&status["confirmationStatus"]).unwrap_or(commitment);
-            Fact::Told {
+            Fact::SawLanded {
                 signature,
                 slot,
                 commitment,
             }
         }
-        None => Fact::Asked { signature },
+        None => Fact::Polled { signature },
     };
 
     let mut facts = Vec::new();
@@ -454,7 +454,7 @@ mod tests {
         assert_eq!(frame(&mut parser, false, &json!({"id": 4, "result": 9})), []);
         let result = json!({"context": {"slot": 7}, "value": {"signature": "S"}});
         let notification = json!({"method": "logsNotification", "params": {"subscription": 9, "result": result}});
-        let told = Fact::Told {
+        let told = Fact::SawLanded {
             signature: "S".into(),
             slot: 7,
             commitment: Commitment::Confirmed,
@@ -497,12 +497,12 @@ mod tests {
                 commitment: Commitment::Finalized
             }]
         );
-        let told = Fact::Told {
+        let told = Fact::SawLanded {
             signature: "T".into(),
             slot: 8,
             commitment: Commitment::Processed,
         };
-        assert_eq!(events[1].facts, [Fact::Asked { signature: "S".into() }, told]);
+        assert_eq!(events[1].facts, [Fact::Polled { signature: "S".into() }, told]);
     }
 
     #[test]

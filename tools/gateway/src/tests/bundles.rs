@@ -47,7 +47,7 @@ fn unbundling_resends_only_the_tip_and_records_every_transaction() {
         panic!("{record:?}")
     };
     assert!(payment.is_bundled_with(tip) && tip.contents.is_only_tip() && !payment.contents.has_tip);
-    assert!(matches!(status.facts[..], [Fact::Asked { .. }, Fact::Asked { .. }]));
+    assert!(matches!(status.facts[..], [Fact::Polled { .. }, Fact::Polled { .. }]));
     assert_eq!(record.faults().len(), 1);
 }
 

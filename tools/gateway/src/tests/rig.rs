@@ -16,7 +16,7 @@ use std::{
 };
 use sundog_client::Client;
 use sundog_faults::{Diversion, DiversionStep};
-use sundog_server::capped::Capped;
+use sundog_server::capped::LimitedListener;
 use sundog_types::{Hash, lock};
 use tokio::{net::TcpListener, runtime::Runtime};
 
@@ -217,7 +217,7 @@ impl Rig {
                 (status, reply.to_string())
             });
             let (address, listener) = bind(&runtime);
-            let capped = Capped::new(listener, 64, Duration::from_secs(60), Arc::default());
+            let capped = LimitedListener::new(listener, 64, Duration::from_secs(60), Arc::default());
             runtime.spawn(sundog_server::http_server::serve(capped, move |_, _| router.clone()));
             nodes.push(Node {
                 identity: identity(number),

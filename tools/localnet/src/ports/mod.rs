@@ -254,7 +254,7 @@ impl Ports {
     pub(crate) fn agave(&mut self, node: usize) -> anyhow::Result<AgavePorts> {
         let range = match self.agave_claims.entry(node) {
             Entry::Occupied(held) => held.into_mut(),
-            Entry::Vacant(free) => free.insert(PortClaim::take_row(self.start, AGAVE_CLAIMS)?),
+            Entry::Vacant(free) => free.insert(PortClaim::take_consecutive(self.start, AGAVE_CLAIMS)?),
         };
         let others = (range[0].port(0), range[AGAVE_CLAIMS - 1].port(PORTS - 1));
         Ok(AgavePorts {

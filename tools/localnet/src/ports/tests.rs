@@ -27,7 +27,7 @@ fn numbers(ports: &mut Ports, node: usize) -> [u16; 12] {
 
 /// Free ports that no other test takes. The first twelve are adjacent.
 fn free_ports() -> (u16, Vec<PortClaim>) {
-    let claims = PortClaim::take_row(std::process::id() as u16, 3).expect("free ports");
+    let claims = PortClaim::take_consecutive(std::process::id() as u16, 3).expect("free ports");
     (claims[0].port(0), claims)
 }
 

@@ -19,7 +19,7 @@ pub(crate) use {
     shortcuts::Speed,
 };
 
-use crate::{app::Ending, args::LocalnetFlags, pace::Pace, scratch, warnings::Warning};
+use crate::{app::Ending, args::LocalnetFlags, pace::AdaptiveSlotTime, scratch, warnings::Warning};
 use ports::Ports;
 use run::{ClusterUsage, Run, Seen};
 use std::{
@@ -72,7 +72,7 @@ pub(crate) struct Clusters<'a> {
     default_flags: FlagLine,
     stand_ins: Option<UnixListener>,
     ports: Mutex<Ports>,
-    pace: Mutex<Pace>,
+    pace: Mutex<AdaptiveSlotTime>,
     notices: Arc<Mutex<BTreeSet<String>>>,
     /// Where every cluster's transactions are traced, if they are.
     collector: Option<Arc<Mutex<Collector>>>,
@@ -127,7 +127,7 @@ impl<'a> Clusters<'a> {
     ) -> anyhow::Result<Self> {
         let user_flags = flags::parse(&given.words)?;
         let default_flags = flags::parse(&[anchor.flags, given.words.clone()].concat())?;
-        let pace = Pace::new(given.sets_slots);
+        let pace = AdaptiveSlotTime::new(given.sets_slots);
 
         let bin = scratch.join("bin");
         std::fs::create_dir_all(&bin)?;

@@ -37,7 +37,7 @@ pub(super) struct Ports {
 }
 
 /// The RPC and WebSocket ports that the suite asked for. Port 0 asks for none.
-pub(super) fn asked_by(spawn: &Spawn) -> Vec<u16> {
+pub(super) fn requested_by(spawn: &Spawn) -> Vec<u16> {
     let mut ports = Vec::new();
     let mut websocket_port = spawn.websocket_port;
     if spawn.rpc_port != 0 {
@@ -111,12 +111,12 @@ impl Ports {
     }
 
     pub(crate) fn is_main(&self, spawn: &Spawn) -> bool {
-        asked_by(spawn).iter().any(|port| self.main.contains(port))
+        requested_by(spawn).iter().any(|port| self.main.contains(port))
     }
 
     /// Opens the ports of a suite's validator. Returns those for its gateway, and the relays that lead there.
     pub(crate) fn open(&mut self, spawn: &Spawn) -> anyhow::Result<(Listeners, Vec<Arc<Relay>>)> {
-        let mut asked = asked_by(spawn);
+        let mut asked = requested_by(spawn);
         let mut relays = Vec::new();
         let listeners = if self.is_main(spawn) {
             self.restore()?;

@@ -298,7 +298,7 @@ impl<'a> Run<'a> {
         };
         let held = self.leases.take(Lease {
             is_main,
-            ports: ports::asked_by(spawn),
+            ports: ports::requested_by(spawn),
             ledger: spawn.ledger.clone(),
             owner,
             ..Lease::default()

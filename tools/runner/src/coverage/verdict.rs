@@ -17,7 +17,7 @@ pub(crate) struct Thresholds {
 }
 
 /// An exit code, and the error that explains it.
-pub(crate) type Objection = (u8, String);
+pub(crate) type CheckFailure = (u8, String);
 
 fn percent(text: &str) -> Result<f64, &'static str> {
     let number = text.strip_suffix('%').unwrap_or(text).parse().ok();
@@ -27,7 +27,7 @@ fn percent(text: &str) -> Result<f64, &'static str> {
 }
 
 /// Why a run has no result at all. `build_command` builds the workspace with line tables.
-pub(crate) fn missing_result(coverage: &Coverage, build_command: &str) -> Option<Objection> {
+pub(crate) fn missing_result(coverage: &Coverage, build_command: &str) -> Option<CheckFailure> {
     let share = coverage.share();
     let why = if share.lines == 0 && !coverage.warnings.is_empty() {
         // Each program's warning has its own remedy, which need not be another build.
@@ -46,7 +46,7 @@ pub(crate) fn missing_result(coverage: &Coverage, build_command: &str) -> Option
 
 impl Thresholds {
     /// One for each threshold that is missed or cannot be checked.
-    pub(crate) fn objections(&self, coverage: &Coverage) -> Vec<Objection> {
+    pub(crate) fn objections(&self, coverage: &Coverage) -> Vec<CheckFailure> {
         let lines = coverage.share();
         let branches = coverage.branch_share();
         let incomplete = |flag| {

@@ -5,7 +5,7 @@ use super::{
     accepted::{Accepted, is_mainnet_difference},
     checks::{Check, DENIED, State},
     findings::Verdict,
-    place::{Place, is_caller_gone},
+    place::{SourceLocation, is_caller_gone},
 };
 use std::collections::BTreeSet;
 use sundog_reports::queries::text::counted;
@@ -93,16 +93,16 @@ pub(crate) fn apply_accepted(report: &mut Report, accepted: &Accepted) {
 pub(crate) fn note_fixed(
     report: &mut Report,
     accepted: &Accepted,
-    untried: &[(String, Place)],
+    untried: &[(String, SourceLocation)],
     passes_like_mainnet: bool,
 ) {
     let checks: Vec<_> = report.runs.iter().filter_map(|run| run.check.as_ref()).collect();
     for entry in &accepted.entries {
-        let place = entry.place();
-        let is_gone = || place.is_gone() || entry.callers.iter().any(|caller| is_caller_gone(caller));
+        let location = entry.place();
+        let is_gone = || location.is_gone() || entry.callers.iter().any(|caller| is_caller_gone(caller));
         let is_harmless = |(verdict, _): &(Verdict, String)| *verdict != entry.verdict && !verdict.fails(false);
         for fault in &entry.faults {
-            if untried.iter().any(|(label, at)| label == fault && *at == place) {
+            if untried.iter().any(|(label, at)| label == fault && *at == location) {
                 continue;
             }
             let runs: Vec<_> = checks
@@ -122,7 +122,7 @@ pub(crate) fn note_fixed(
             let label = if was_tried { "fixed" } else { "line gone" };
             let verdict = entry.verdict.name();
             let path = accepted.path.display();
-            let Place { file, code, .. } = &place;
+            let SourceLocation { file, code, .. } = &location;
             report.fixed.insert(format!(
                 "{label}: {verdict} under {fault} at `{code}` in {file}; remove it from {path}"
             ));

@@ -13,7 +13,7 @@ use super::{
     },
     junit,
     merge::merge,
-    place::{Place, caller_names},
+    place::{SourceLocation, caller_names},
 };
 use crate::line::Line;
 use std::{fs, path::Path};
@@ -31,8 +31,8 @@ fn site(line: usize) -> Site {
     }
 }
 
-fn place() -> Place {
-    Place::within(&site(3), PAY)
+fn place() -> SourceLocation {
+    SourceLocation::within(&site(3), PAY)
 }
 
 fn finding(verdict: Verdict, fault: &str) -> Finding {
@@ -108,19 +108,22 @@ fn a_place_survives_moved_lines_and_tells_equal_lines_apart() {
         (place().function.as_str(), place().code.as_str()),
         ("pay", "await send(bill);")
     );
-    assert_eq!(Place::within(&site(9), &moved), place());
-    assert_eq!(Place::within(&site(5), &moved).function, "refund");
+    assert_eq!(SourceLocation::within(&site(9), &moved), place());
+    assert_eq!(SourceLocation::within(&site(5), &moved).function, "refund");
     assert_eq!(
-        Place::within(&site(11), &moved),
-        Place {
+        SourceLocation::within(&site(11), &moved),
+        SourceLocation {
             twins_before: 1,
             ..place()
         }
     );
 
     let python = "class Till(Base):\n    async def sell(self):\n# Why.\n        with lock(self):\n            send()\n";
-    assert_eq!(Place::within(&site(5), python).function, "sell");
-    assert_ne!(Place::within(&site(1), ""), Place::within(&site(2), ""));
+    assert_eq!(SourceLocation::within(&site(5), python).function, "sell");
+    assert_ne!(
+        SourceLocation::within(&site(1), ""),
+        SourceLocation::within(&site(2), "")
+    );
 }
 
 #[test]
@@ -144,7 +147,7 @@ fn the_end_of_a_long_call_keeps_its_place_when_another_call_with_that_end_is_add
                 .iter()
                 .map(|method| format!("  {}\n", call.replace("NAME", method)))
                 .collect();
-            Place::within(
+            SourceLocation::within(
                 &site(1 + calls.lines().count()),
                 &format!("async function pay() {{\n{calls}}}\n"),
             )
@@ -154,7 +157,7 @@ fn the_end_of_a_long_call_keeps_its_place_when_another_call_with_that_end_is_add
         assert_eq!(last_of(&["simulateTransaction", "sendTransaction"]), alone);
         assert_eq!(
             last_of(&["sendTransaction", "sendTransaction"]),
-            Place {
+            SourceLocation {
                 twins_before: 1,
                 ..alone
             }
@@ -322,7 +325,7 @@ fn a_caller_is_named_by_its_function_and_its_entry_is_reported_once_it_is_gone()
     fs::write(&pay, PAY)
         .and_then(|()| fs::write(&caller, REFUND))
         .expect("saved");
-    let mut entry = Entry::new(PaidTwice, "drop", Place { file: pay, ..place() });
+    let mut entry = Entry::new(PaidTwice, "drop", SourceLocation { file: pay, ..place() });
     entry.callers = caller_names([format!("{caller}:4").as_str()]);
     assert_eq!(entry.callers, [format!("{caller}: refund")].into());
 
@@ -420,7 +423,7 @@ fn a_lead_stays_in_view_when_the_finding_that_listed_it_is_accepted() {
 fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("pay.js");
-    let place = Place {
+    let place = SourceLocation {
         file: file.display().to_string(),
         ..place()
     };
@@ -428,7 +431,7 @@ fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
         entries: vec![Entry::new(FalseFailure, "drop", place.clone())],
         ..Accepted::default()
     };
-    let said = |verdicts: &[Option<Verdict>], untried: &[(String, Place)]| {
+    let said = |verdicts: &[Option<Verdict>], untried: &[(String, SourceLocation)]| {
         let mut report = report(
             &verdicts
                 .iter()
@@ -456,7 +459,7 @@ fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
     assert_eq!(said(&[], &[]), "line gone");
     // A gRPC stream has no call site, and another shard may have tried it.
     assert!(
-        !Place::of(&Site {
+        !SourceLocation::of(&Site {
             line: "(unknown line)".to_owned(),
             ..site(0)
         })

@@ -4,7 +4,7 @@ use super::{
     checks::Check,
     coverage::Site,
     findings::Verdict,
-    place::{Place, caller_names, file_and_line},
+    place::{SourceLocation, caller_names, file_and_line},
 };
 use crate::clusters::Difference;
 use anyhow::{Context as _, ensure};
@@ -70,8 +70,8 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    pub(crate) fn new(verdict: Verdict, fault: &str, place: Place) -> Self {
-        let Place {
+    pub(crate) fn new(verdict: Verdict, fault: &str, place: SourceLocation) -> Self {
+        let SourceLocation {
             file,
             function,
             code,
@@ -92,7 +92,7 @@ impl Entry {
         }
     }
 
-    pub(crate) fn place(&self) -> Place {
+    pub(crate) fn place(&self) -> SourceLocation {
         let Self {
             file,
             function,
@@ -101,7 +101,7 @@ impl Entry {
             method,
             ..
         } = self.clone();
-        Place {
+        SourceLocation {
             file,
             function,
             code,
@@ -159,7 +159,7 @@ impl Accepted {
     }
 
     /// The site's place, if an entry is about this fault there. `lines` are where the test enters the product.
-    pub(crate) fn place_of(&self, fault: &str, site: &Site, lines: &[String]) -> Option<Place> {
+    pub(crate) fn location_of(&self, fault: &str, site: &Site, lines: &[String]) -> Option<SourceLocation> {
         let file = file_and_line(site).0;
         let mut near = self
             .entries
@@ -170,7 +170,7 @@ impl Accepted {
         near.peek()?;
 
         // An entry names the awaiting function only if that was to blame.
-        let place = Place::of(site);
+        let place = SourceLocation::of(site);
         let callers = caller_names(lines.iter().map(String::as_str));
         let is_related = |entry: &Entry| entry.callers.is_subset(&callers) || callers.is_subset(&entry.callers);
         if near.any(|entry| is_related(entry) && entry.place() == place) {

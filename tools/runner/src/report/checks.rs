@@ -1,6 +1,6 @@
 //! What became of each fault at each site.
 
-use super::{findings::Verdict, place::Place};
+use super::{findings::Verdict, place::SourceLocation};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ pub(crate) const DENIED: &str = "warnings are denied";
 pub(crate) struct Check {
     pub fault: String,
     /// Where the last fault hit.
-    pub place: Place,
+    pub place: SourceLocation,
     /// The functions that the test called: for that request, and for the one that the verdict blames.
     #[serde(default)]
     pub callers: BTreeSet<String>,

@@ -172,7 +172,7 @@ impl Findings {
     }
 
     /// Whether any finding goes beyond the weaknesses of a stock client.
-    pub(crate) fn has_products_own(&self) -> bool {
+    pub(crate) fn has_product_findings(&self) -> bool {
         self.0.iter().any(|known| !known.is_note && !known.is_shared)
     }
 

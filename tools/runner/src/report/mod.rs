@@ -316,7 +316,7 @@ pub(crate) fn without_controls(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{asked, record};
+    use crate::samples::{polled, record};
 
     #[test]
     fn text_from_the_app_is_escaped_in_both_reports() {
@@ -379,7 +379,7 @@ mod tests {
 
     #[test]
     fn polls_share_a_row_and_timelines_are_bounded() {
-        let mut record = record(&vec![asked("a"); 2 * ROWS_MAX], &[]);
+        let mut record = record(&vec![polled("a"); 2 * ROWS_MAX], &[]);
         assert_eq!(
             timeline(&record)
                 .iter()

@@ -17,7 +17,7 @@ const KEYWORDS: [&str; 11] = [
 ];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct SourceLocation {
     pub file: String,
     /// The outermost function around the line. Empty if there is none.
     pub function: String,
@@ -28,7 +28,7 @@ pub(crate) struct Place {
     pub method: String,
 }
 
-impl Place {
+impl SourceLocation {
     pub(crate) fn of(site: &Site) -> Self {
         Self::within(site, &read_source(file_and_line(site).0))
     }
@@ -36,7 +36,7 @@ impl Place {
     /// Without its source, a site is known only by its line's number.
     pub(crate) fn within(site: &Site, source: &str) -> Self {
         let (file, number) = file_and_line(site);
-        let place = Self {
+        let location = Self {
             file: file.to_owned(),
             method: site.method.clone(),
             ..Self::default()
@@ -45,18 +45,18 @@ impl Place {
         let Some(index) = number.checked_sub(1).filter(|index| *index < lines.len()) else {
             return Self {
                 code: format!("line {number}"),
-                ..place
+                ..location
             };
         };
 
-        let place = Self {
+        let location = Self {
             function: function_around(&lines, index),
             code: code_at(&lines, index),
-            ..place
+            ..location
         };
         Self {
-            twins_before: place.count_in(&lines[..index]),
-            ..place
+            twins_before: location.count_in(&lines[..index]),
+            ..location
         }
     }
 
@@ -86,9 +86,9 @@ impl Place {
 /// Names the functions that have these lines, such as `src/tips.js: tip`. A line outside any goes by its code.
 pub(crate) fn caller_names<'a>(lines: impl IntoIterator<Item = &'a str>) -> BTreeSet<String> {
     let name = |line: &str| {
-        let Place {
+        let SourceLocation {
             file, function, code, ..
-        } = Place::of(&Site {
+        } = SourceLocation::of(&Site {
             line: line.to_owned(),
             method: String::new(),
         });

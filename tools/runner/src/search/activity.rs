@@ -251,8 +251,8 @@ impl<'a> TestActivity<'a> {
 
 /// Whether a request received a transaction's status, or subscribed to it, while its caller waited.
 fn can_learn(request: &Event) -> bool {
-    let is_told = request.facts.iter().any(|fact| matches!(fact, Fact::Told { .. }));
-    (is_told || is_subscription(request)) && !is_in_background(request)
+    let saw_landing = request.facts.iter().any(|fact| matches!(fact, Fact::SawLanded { .. }));
+    (saw_landing || is_subscription(request)) && !is_in_background(request)
 }
 
 /// Whether a request's call had already returned.

@@ -95,36 +95,36 @@ impl<'a> Call<'a> {
 
 /// The effects of one kind that some calls had.
 #[derive(Default)]
-pub(crate) struct Tally<'a> {
+pub(crate) struct EffectCounts<'a> {
     pub count: usize,
     /// Pairs of sends, of which the second repeated the data or the accounts of the first.
     pub repeats: Vec<[&'a Event; 2]>,
 }
 
-impl<'a> Tally<'a> {
+impl<'a> EffectCounts<'a> {
     pub(crate) fn by_name<'b>(calls: impl IntoIterator<Item = &'b Call<'a>>) -> BTreeMap<&'static str, Self>
     where
         'a: 'b,
     {
-        let mut tallies: BTreeMap<&str, Self> = BTreeMap::new();
+        let mut counts_by_name: BTreeMap<&str, Self> = BTreeMap::new();
         let mut earlier: BTreeMap<u64, &Event> = BTreeMap::new();
         for send in calls.into_iter().flat_map(|call| &call.landed) {
             for Effect {
                 name, data, accounts, ..
             } in &send.contents.effects
             {
-                let tally = tallies.entry(name).or_default();
-                tally.count += 1;
+                let counts = counts_by_name.entry(name).or_default();
+                counts.count += 1;
                 // A retry may have a new timestamp in its data, or a new reference among its accounts.
                 if let Some(first) = earlier.get(accounts).or(earlier.get(data)) {
-                    tally.repeats.push([first, send]);
+                    counts.repeats.push([first, send]);
                 }
             }
             for effect in &send.contents.effects {
                 earlier.extend([(effect.data, *send), (effect.accounts, *send)]);
             }
         }
-        tallies
+        counts_by_name
     }
 }
 
@@ -132,8 +132,10 @@ impl<'a> Tally<'a> {
 pub(crate) fn have_same_effects(first: &Trial, second: &Trial, test: &str) -> bool {
     let [first, second] = [first, second].map(|trial| {
         let calls = Call::by_test(trial).remove(test).unwrap_or_default();
-        let tallies = Tally::by_name(&calls).into_iter();
-        tallies.map(|(name, tally)| (name, tally.count)).collect::<Vec<_>>()
+        let counts_by_name = EffectCounts::by_name(&calls).into_iter();
+        counts_by_name
+            .map(|(name, counts)| (name, counts.count))
+            .collect::<Vec<_>>()
     });
     first == second
 }

@@ -103,11 +103,11 @@ impl Experiment {
     }
 
     /// Whether the app really experienced every fault. Only then does a run without a finding count as coverage.
-    pub(crate) fn was_met(&self, record: &Record) -> bool {
+    pub(crate) fn were_faults_observed(&self, record: &Record) -> bool {
         let met = record
             .events
             .iter()
-            .filter(|event| record.has_met(event) && !self.has_failed_to_hide(event));
+            .filter(|event| record.was_fault_observed(event) && !self.has_failed_to_hide(event));
         met.count() >= self.faults.len()
     }
 
@@ -174,7 +174,8 @@ mod tests {
             faults: vec![fault.clone()],
             ..Experiment::default()
         };
-        let met = |record: &Record| [Priority::OwnWrite, Priority::Transport].map(|aim| of(aim).was_met(record));
+        let met =
+            |record: &Record| [Priority::OwnWrite, Priority::Transport].map(|aim| of(aim).were_faults_observed(record));
         assert_eq!(met(&record), [false, false]);
 
         record.events[0].fault = Some(fault.clone());

@@ -14,7 +14,7 @@ use crate::{
         accepted::Entry,
         coverage::Site,
         findings::Verdict::{FalseFailure, PaidTwice},
-        place::Place,
+        place::SourceLocation,
     },
     reporter::Reporter,
 };
@@ -84,7 +84,7 @@ fn report_of(runs: &[(&str, &str)], is_confirmed: bool, is_accepted: bool) -> Re
     let mut reporter = Reporter::open(&args).expect("no files");
     let site = Site::of(&calm.record.events[0]);
     if is_accepted {
-        let entry = Entry::new(FalseFailure, "gateway-timeout", Place::of(&site));
+        let entry = Entry::new(FalseFailure, "gateway-timeout", SourceLocation::of(&site));
         reporter.accepted.entries.push(entry);
     }
 

@@ -33,7 +33,7 @@ use crate::{
     TestArgs,
     attach::results::Status,
     clusters::Speed,
-    report::{acceptance, coverage::Site, place::Place},
+    report::{acceptance, coverage::Site, place::SourceLocation},
     reporter::{Reporter, show_progress},
     trial::{Job, Selection, Setup, Trial},
 };
@@ -67,7 +67,7 @@ pub(crate) struct Search<'a, 'b> {
     /// The experiments of accepted findings, which wait while the others go first.
     deferred: Vec<Experiment>,
     /// The fault label and source location of each deferred experiment, until it has had a result.
-    unchecked: Vec<(String, Place)>,
+    unchecked: Vec<(String, SourceLocation)>,
     leads: Leads,
     /// How many experiments reached their site and were judged.
     judged: usize,
@@ -220,8 +220,8 @@ impl<'a, 'b> Search<'a, 'b> {
         for experiment in experiments {
             let label = experiment.label();
             self.reporter.report.coverage.at(&experiment.site).note_planned(&label);
-            if let Some(place) = self.accepted_place(&label, &experiment) {
-                self.unchecked.push((label, place));
+            if let Some(location) = self.accepted_location(&label, &experiment) {
+                self.unchecked.push((label, location));
                 self.deferred.push(experiment);
             } else {
                 fresh.push(experiment);
@@ -232,10 +232,10 @@ impl<'a, 'b> Search<'a, 'b> {
     }
 
     /// The source location of the accepted finding that an experiment would repeat.
-    fn accepted_place(&self, label: &str, experiment: &Experiment) -> Option<Place> {
+    fn accepted_location(&self, label: &str, experiment: &Experiment) -> Option<SourceLocation> {
         self.reporter
             .accepted
-            .place_of(label, &experiment.site, &experiment.entries)
+            .location_of(label, &experiment.site, &experiment.entries)
     }
 
     /// Accepted findings get their turn late but within the budget, because they may have become worse or been fixed.
@@ -293,7 +293,7 @@ impl<'a, 'b> Search<'a, 'b> {
             // exit code as long as there is no finding, or if the findings are to be accepted.
             let report = &self.reporter.report;
             let is_decisive = self.suite.args.acceptance.accept || report.unsettled_leads().is_some();
-            if is_decisive || !report.findings.has_products_own() {
+            if is_decisive || !report.findings.has_product_findings() {
                 self.suite.deadline = deadline.map(|deadline| deadline + overtime);
             }
 
@@ -390,7 +390,7 @@ impl<'a, 'b> Search<'a, 'b> {
 
             // A shortcut or another test's fault can fail a test, so a verdict that rests on the test is tried again.
             let is_disturbed = !self.is_calibrated || batch.has_disturbed(experiment, trial, &self.suite);
-            let is_doubtful = is_unfinished || outcome.hit.is_none() || (is_disturbed && outcome.rests_on_test());
+            let is_doubtful = is_unfinished || outcome.hit.is_none() || (is_disturbed && outcome.is_from_test_result());
             if !is_doubtful || experiment.needs_real_time() {
                 self.record_outcome(experiment, &part, outcome);
                 continue;
@@ -417,11 +417,11 @@ impl<'a, 'b> Search<'a, 'b> {
                 .coverage
                 .at(&experiment.site)
                 .note_not_reached(&label);
-        } else if let Some(place) = self.accepted_place(&label, experiment)
+        } else if let Some(location) = self.accepted_location(&label, experiment)
             && let Some(index) = self
                 .unchecked
                 .iter()
-                .position(|(fault, at)| *fault == label && *at == place)
+                .position(|(fault, at)| *fault == label && *at == location)
         {
             self.unchecked.swap_remove(index);
         }
@@ -486,7 +486,7 @@ impl<'a, 'b> Search<'a, 'b> {
             return Ok(());
         }
 
-        let hit = if lead.experiment.was_met(&trial.record) {
+        let hit = if lead.experiment.were_faults_observed(&trial.record) {
             outcome.hit.as_ref()
         } else {
             None

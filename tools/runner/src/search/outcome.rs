@@ -16,7 +16,7 @@ use crate::{
         checks::{Check, DENIED, State},
         coverage::Site,
         findings::{Finding, Verdict},
-        place::{Place, caller_names},
+        place::{SourceLocation, caller_names},
     },
     reporter::{Reporter, warning_lines},
     trial::Trial,
@@ -40,7 +40,7 @@ impl Outcome {
         let mut last_faulted = None;
         if trial.is_complete() {
             judgment = judge(suite.calm, trial, &experiment.test);
-            if judgment.is_some() || experiment.was_met(&trial.record) {
+            if judgment.is_some() || experiment.were_faults_observed(&trial.record) {
                 let mut faulted = trial.record.events.iter().filter(|event| event.fault.is_some());
                 last_faulted = faulted.nth(experiment.faults.len() - 1);
             }
@@ -71,7 +71,7 @@ impl Outcome {
             .map(|finding| (finding.verdict, finding.site.line.clone()));
         let check = Check {
             fault: experiment.label(),
-            place: Place::of(site),
+            place: SourceLocation::of(site),
             callers,
             verdict,
             is_denied,
@@ -101,7 +101,7 @@ impl Outcome {
         } = breakage;
         let check = Check {
             fault: label.to_owned(),
-            place: Place::of(&site),
+            place: SourceLocation::of(&site),
             verdict: Some((verdict, site.line.clone())),
             ..Check::default()
         };
@@ -141,7 +141,7 @@ impl Outcome {
     }
 
     /// Whether the verdict comes from the test's result, as opposed to the chain and the call's.
-    pub(crate) fn rests_on_test(&self) -> bool {
+    pub(crate) fn is_from_test_result(&self) -> bool {
         let verdict = self.finding.as_ref().map(|finding| finding.verdict);
         matches!(
             verdict,

@@ -424,7 +424,7 @@ impl<'a> Writes<'a> {
             let (subject, as_of) = match fact {
                 Fact::Read { address, slot, .. } => (address, *slot),
                 // A status poll expects to find nothing at first.
-                Fact::Told { signature, slot, .. } if read.method != "getSignatureStatuses" => {
+                Fact::SawLanded { signature, slot, .. } if read.method != "getSignatureStatuses" => {
                     (signature, read.began.slot.max(*slot))
                 }
                 _ => continue,

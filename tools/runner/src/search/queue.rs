@@ -133,7 +133,7 @@ impl Queue {
 mod tests {
     use super::*;
     use crate::{
-        samples::{asked, read, record, sent},
+        samples::{polled, read, record, sent},
         search::planner::Planner,
         trial::Trial,
     };
@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn silence_is_cheap_and_among_the_first_five_faults() {
-        let record = record(&[sent("a", true), asked("a"), read(3, Confirmed)], &[("a", 1)]);
+        let record = record(&[sent("a", true), polled("a"), read(3, Confirmed)], &[("a", 1)]);
         let mut calm = Trial {
             record,
             ..Trial::default()

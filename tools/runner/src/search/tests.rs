@@ -19,7 +19,7 @@ use crate::{
             Verdict::{self, *},
         },
     },
-    samples::{asked, bundle_with_tip, read, sent, told},
+    samples::{bundle_with_tip, polled, read, saw_landed, sent},
     transports::Transports,
     trial::Trial,
 };
@@ -99,11 +99,11 @@ impl Script {
         let signature = format!("s{}.{}", self.test, self.transactions);
         let (method, fact) = match words[0] {
             "pay" => ("sendTransaction", sent(&signature, true)),
-            "status" => ("getSignatureStatuses", told(&signature, slot, Confirmed)),
-            "poll" => ("getSignatureStatuses", asked(&signature)),
-            "subscribe" => ("signatureSubscribe", asked(&signature)),
-            "notified" => ("signatureNotification", told(&signature, slot, Confirmed)),
-            "history" => ("getSignaturesForAddress", told(&signature, slot, Confirmed)),
+            "status" => ("getSignatureStatuses", saw_landed(&signature, slot, Confirmed)),
+            "poll" => ("getSignatureStatuses", polled(&signature)),
+            "subscribe" => ("signatureSubscribe", polled(&signature)),
+            "notified" => ("signatureNotification", saw_landed(&signature, slot, Confirmed)),
+            "history" => ("getSignaturesForAddress", saw_landed(&signature, slot, Confirmed)),
             _ => ("getAccountInfo", read(slot, Confirmed)),
         };
         if words[0] == "pay" && !words.contains(&"lost") {

@@ -2,7 +2,7 @@
 //! repair, in one thread and in virtual time. What a node would do with a block (execute it, vote) is left out.
 //!
 //! ```text
-//!   leader: Shredder -> Own -> Turbine -+                 +-> Turbine -> Send, SendRepair, SendServed -+
+//!   leader: Broadcast input -> Turbine -+                 +-> Turbine -> Send, SendRepair, SendServed -+
 //!                                       +-> queue by ms --+-> Actor (hostile) -> Sending --------------+--> loss, delay
 //!                                       |                                                              |
 //!                                       +--------------------------------------------------------------+

@@ -98,7 +98,7 @@ impl DoubleVoter {
 
     pub(super) fn vote(&mut self, world: &mut World) {
         for to in (0..world.hosts.len()).filter(|to| *to != self.host) {
-            let Some(slots) = world.hosts[to].node.as_ref().map(|node| node.slots()) else {
+            let Some(slots) = world.hosts[to].node.as_ref().map(|node| node.bank_forks()) else {
                 continue;
             };
             let Some(newest) = slots

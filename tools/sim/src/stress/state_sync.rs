@@ -111,7 +111,7 @@ pub fn offer_state(world: &mut World, index: usize, bank: &Bank) -> Result<Desce
     let stop = FaultCommand::Act(index, Act::Stop);
     world.act(&stop).expect("the node is running");
     let host = &mut world.hosts[index];
-    rejoin::carry_over(&host.ledger(), store.clone()).expect("memory does not fail");
+    rejoin::copy_local_records(&host.ledger(), store.clone()).expect("memory does not fail");
     host.store = store;
     host.observed.blocks.insert(bank.slot(), bank.hash());
     world.undo(&stop);

@@ -203,12 +203,12 @@ impl SlotStates for Known<'_> {
             .stored(self.chain, slot)
             .filter(|_| self.world.slot() >= self.world.plan.leader_ids_from);
         let Some(stored) = stored else {
-            return self.machine.chosen_version(slot);
+            return self.machine.duplicate_confirmed_version(slot);
         };
         let stored = &self.chain[stored];
         let leader = self.world.keys[self.world.hosts[stored.notes.leader].validator].pubkey();
         self.machine
-            .chosen_version_of_stored(slot, &leader, content(stored.hash))
+            .duplicate_confirmed_version_of_stored(slot, &leader, content(stored.hash))
     }
 
     fn is_duplicate_confirmed(&self, slot: Slot, hash: Hash) -> bool {
@@ -216,7 +216,7 @@ impl SlotStates for Known<'_> {
     }
 
     fn latest_confirmed_descendant(&self, slot: Slot) -> Option<Slot> {
-        self.machine.newest_chosen_on(slot)
+        self.machine.latest_duplicate_confirmed_descendant(slot)
     }
 
     fn our_block(&self, slot: Slot) -> OurBlock {
@@ -270,7 +270,10 @@ impl VotesWorld {
             .filter_map(|votes| votes.last()?.vote.last_slot())
             .map(Slot::new);
         let lacking = |slot: &Slot| !this.executed.contains_key(slot) && !this.dead.contains(slot);
-        let chosen = this.machine.as_ref().and_then(Consensus::newest_chosen);
+        let chosen = this
+            .machine
+            .as_ref()
+            .and_then(Consensus::latest_duplicate_confirmed_slot);
         let voted = newest.chain(chosen).filter(lacking).collect_set();
         for slot in voted {
             let action = self.decide(host, |repair, now, known| repair.trace_ancestors(now, slot, known));
@@ -327,7 +330,7 @@ impl VotesWorld {
             }
             None => return,
         };
-        self.input(host, Input::Forgotten { slot, proven });
+        self.input(host, Input::Dumped { slot, proven });
     }
 
     /// A host throws away what it has of a slot, and all that is built on it. Blocks on it that it could not execute may
@@ -362,7 +365,7 @@ impl VotesWorld {
                 this.dead.remove(&child);
                 self.input(
                     host,
-                    Input::Forgotten {
+                    Input::Dumped {
                         slot: child,
                         proven: false,
                     },

@@ -530,7 +530,7 @@ impl Play for VotesWorld {
                 }
                 Effect::Vote { vote, .. } => self.cast(host, vote),
                 Effect::Root { slot } => self.root(host, slot),
-                Effect::OtherVersion { slot, hash } => self.other_version(host, slot, hash),
+                Effect::DumpThenRepair { slot, hash } => self.other_version(host, slot, hash),
                 Effect::Confirmed { slot, hash } => {
                     self.pace.confirmed[host] = self.pace.confirmed[host].max(slot);
                     if self.is_honest(host) {

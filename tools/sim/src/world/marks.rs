@@ -52,14 +52,14 @@ impl Marks {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_gulfstream::{Step, Trail};
+    use sundog_gulfstream::{Step, TransactionTracer};
 
     #[test]
     fn the_oldest_transaction_steps_are_evicted_at_capacity() {
         let signature = Signature::from([7; 64]);
-        let mut trail = Trail::default();
-        trail.mark(signature, Step::Submitted);
-        let step = trail.take();
+        let mut tracer = TransactionTracer::default();
+        tracer.mark(signature, Step::Submitted);
+        let step = tracer.take();
         let mut marks = Marks::default();
         marks.record(0, &step);
         (0..MARKS_MAX).for_each(|_| marks.record(1, &step));

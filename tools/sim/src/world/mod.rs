@@ -241,7 +241,7 @@ impl World {
         let Host { observed, process, .. } = &mut self.hosts[host];
 
         let is_accepted = observed.view.as_ref().is_some_and(|view| {
-            view.takes(process.submitted, last_valid_block_height) || view.lets_overtake(process.submitted, &packet)
+            view.takes(process.submitted, last_valid_block_height) || view.bypasses_backlog(process.submitted, &packet)
         });
         if is_accepted {
             process.submitted += 1;

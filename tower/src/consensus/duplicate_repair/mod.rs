@@ -88,7 +88,7 @@ impl Default for DuplicateRepair {
 }
 
 impl DuplicateRepair {
-    /// Handles [`crate::Effect::OtherVersion`]: the cluster confirmed `bank_hash`, but our block is dead or has
+    /// Handles [`crate::Effect::DumpThenRepair`]: the cluster confirmed `bank_hash`, but our block is dead or has
     /// another.
     pub fn on_duplicate_confirmed(
         &mut self,

@@ -7,13 +7,14 @@ pub trait SlotStates {
     /// Our tower's root.
     fn root(&self) -> Slot;
     /// The bank hash that more than 52% of the stake voted for, and its block id if enough of those votes carry one.
-    /// See [`crate::Consensus::chosen_version`] and [`crate::Consensus::chosen_version_of_stored`].
+    /// See [`crate::Consensus::duplicate_confirmed_version`] and
+    /// [`crate::Consensus::duplicate_confirmed_version_of_stored`].
     fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)>;
     /// Whether one of our frozen blocks is duplicate-confirmed, directly or through its descendants.
     /// See [`crate::ForkChoice::is_confirmed`].
     fn is_duplicate_confirmed(&self, slot: Slot, bank_hash: Hash) -> bool;
     /// The latest duplicate-confirmed block that we have replayed on top of `slot`.
-    /// See [`crate::Consensus::newest_chosen_on`].
+    /// See [`crate::Consensus::latest_duplicate_confirmed_descendant`].
     fn latest_confirmed_descendant(&self, slot: Slot) -> Option<Slot>;
     /// What we have of a slot. The default value means that we have nothing.
     fn our_block(&self, slot: Slot) -> OurBlock;

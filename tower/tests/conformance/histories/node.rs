@@ -159,7 +159,7 @@ impl Node {
                 if tower
                     .votes()
                     .iter()
-                    .any(|vote| vote.binds_at(self.previous_vote) && is_pruned(vote.slot))
+                    .any(|vote| vote.is_locked_out_at(self.previous_vote) && is_pruned(vote.slot))
                 {
                     locked_out.insert(state.vote_account, state.stake);
                 }

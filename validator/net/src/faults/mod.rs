@@ -43,7 +43,7 @@ use tokio::sync::{mpsc, watch};
 
 sundog_types::reasons! {
     /// What fault injection did to packets and connections.
-    pub enum Done {
+    pub enum InjectedFault {
         /// An incoming packet was dropped, because its sender is blocked.
         Unheard = "unheard",
         /// A packet was not sent, because its receiver is blocked.
@@ -70,16 +70,16 @@ pub struct Faults(Option<Arc<Injector>>);
 
 struct Injector {
     table: ArcSwap<Table>,
-    conduct: ArcSwap<NodeFaults>,
+    node_faults: ArcSwap<NodeFaults>,
     diversions: Mutex<Vec<Diversion>>,
     changed: watch::Sender<u64>,
     delay_queue: mpsc::Sender<DelayedPacket>,
-    done: [AtomicU64; Done::COUNT],
+    injected: [AtomicU64; InjectedFault::COUNT],
 }
 
 /// What happens to an outgoing packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum Delivery {
     /// It is sent at once.
     Now,
     /// It is not sent.
@@ -109,14 +109,14 @@ impl Faults {
         let table = Table::new(rules)?;
         let (changed, _) = watch::channel(rules.order);
         let delay_queue = delay_queue::start();
-        let conduct = ArcSwap::from_pointee(rules.conduct.clone());
+        let node_faults = ArcSwap::from_pointee(rules.conduct.clone());
         Ok(Self(Some(Arc::new(Injector {
             table: ArcSwap::from_pointee(table),
-            conduct,
+            node_faults,
             diversions: Mutex::default(),
             changed,
             delay_queue,
-            done: Default::default(),
+            injected: Default::default(),
         }))))
     }
 
@@ -129,7 +129,7 @@ impl Faults {
         let table = Table::new(rules)?;
 
         // Store the table last: a reader that sees its sequence number expects all of these rules to be in force.
-        injector.conduct.store(Arc::new(rules.conduct.clone()));
+        injector.node_faults.store(Arc::new(rules.conduct.clone()));
         injector.table.store(Arc::new(table));
         injector.changed.send_replace(rules.order);
         Ok(())
@@ -146,13 +146,13 @@ impl Faults {
     pub fn are_active(&self) -> bool {
         self.0
             .as_ref()
-            .is_some_and(|injector| injector.table.load().has_peers() || !injector.conduct.load().faults.is_empty())
+            .is_some_and(|injector| injector.table.load().has_peers() || !injector.node_faults.load().faults.is_empty())
     }
 
     /// The faults in the node's own behavior, as opposed to its network. `None` if faults are off.
     #[must_use]
-    pub fn conduct(&self) -> Option<Arc<NodeFaults>> {
-        self.0.as_ref().map(|injector| injector.conduct.load_full())
+    pub fn node_faults(&self) -> Option<Arc<NodeFaults>> {
+        self.0.as_ref().map(|injector| injector.node_faults.load_full())
     }
 
     /// Queues a diversion for the node's thread.
@@ -178,32 +178,32 @@ impl Faults {
 
     /// How often this kind of fault has been injected.
     #[must_use]
-    pub fn done(&self, what: Done) -> u64 {
+    pub fn injected(&self, what: InjectedFault) -> u64 {
         self.0
             .as_ref()
-            .map_or(0, |injector| injector.done[what as usize].load(Ordering::Relaxed))
+            .map_or(0, |injector| injector.injected[what as usize].load(Ordering::Relaxed))
     }
 
     /// Whether an incoming packet is let through. A blocked one is counted.
     #[must_use]
-    pub(crate) fn hears(&self, flow: Flow, from: SocketAddr) -> bool {
+    pub(crate) fn allows_inbound(&self, flow: Flow, from: SocketAddr) -> bool {
         let Some(injector) = &self.0 else { return true };
-        let hears = injector.table.load().hears(flow, from);
-        if !hears {
-            injector.count(Done::Unheard);
+        let is_allowed = injector.table.load().allows_inbound(flow, from);
+        if !is_allowed {
+            injector.count(InjectedFault::Unheard);
         }
-        hears
+        is_allowed
     }
 
-    /// Decides the fate of an outgoing packet, and counts the faults that apply.
+    /// Decides the delivery of an outgoing packet, and counts the faults that apply.
     #[must_use]
-    pub(crate) fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize) -> Fate {
-        let Some(injector) = &self.0 else { return Fate::Now };
-        let (fate, done) = injector.table.load().fate(flow, to, bytes, Instant::now());
-        for what in done.into_iter().flatten() {
+    pub(crate) fn delivery(&self, flow: Flow, to: SocketAddr, bytes: usize) -> Delivery {
+        let Some(injector) = &self.0 else { return Delivery::Now };
+        let (delivery, injected) = injector.table.load().delivery(flow, to, bytes, Instant::now());
+        for what in injected.into_iter().flatten() {
             injector.count(what);
         }
-        fate
+        delivery
     }
 
     /// Sends a datagram after some time.
@@ -225,27 +225,27 @@ impl Faults {
             egress,
         };
         if injector.delay_queue.try_send(packet).is_err() {
-            injector.count(Done::Overflowed);
+            injector.count(InjectedFault::Overflowed);
         }
     }
 
     /// Whether a TCP connection to this address is refused. TCP needs both directions, so a block in either suffices.
     #[must_use]
     pub fn refuses_address(&self, flow: Flow, peer: SocketAddr) -> bool {
-        self.refuses(|table| table.cuts_address(flow, peer))
+        self.refuses(|table| table.blocks_address(flow, peer))
     }
 
     /// Whether a connection over TCP with this identity is refused.
     #[must_use]
     pub(crate) fn refuses_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
-        self.refuses(|table| table.cuts_identity(flow, peer))
+        self.refuses(|table| table.blocks_identity(flow, peer))
     }
 
     fn refuses(&self, cuts: impl Fn(&Table) -> bool) -> bool {
         let Some(injector) = &self.0 else { return false };
         let refused = cuts(&injector.table.load());
         if refused {
-            injector.count(Done::Cut);
+            injector.count(InjectedFault::Cut);
         }
         refused
     }
@@ -265,8 +265,8 @@ impl Faults {
 }
 
 impl Injector {
-    fn count(&self, what: Done) {
-        self.done[what as usize].fetch_add(1, Ordering::Relaxed);
+    fn count(&self, what: InjectedFault) {
+        self.injected[what as usize].fetch_add(1, Ordering::Relaxed);
     }
 }
 
@@ -303,8 +303,8 @@ mod tests {
     fn disabled_fault_injection_passes_all_packets_and_refuses_rules() {
         let faults = Faults::off();
         let to = SocketAddr::from(([127, 0, 0, 1], 1));
-        assert_eq!(faults.fate(Flow::Gossip, to, 1), Fate::Now);
-        assert!(faults.hears(Flow::Gossip, to) && !faults.refuses_address(Flow::Sync, to));
+        assert_eq!(faults.delivery(Flow::Gossip, to, 1), Delivery::Now);
+        assert!(faults.allows_inbound(Flow::Gossip, to) && !faults.refuses_address(Flow::Sync, to));
         assert!(matches!(faults.set(&Rules::default()), Err(RulesError::Off)));
         assert_eq!(faults.order(), None);
     }
@@ -322,8 +322,11 @@ mod tests {
         ))
         .expect("good rules");
         assert_eq!(
-            (faults.fate(Flow::Votes, to, 1), faults.done(Done::Blocked)),
-            (Fate::Never, 1)
+            (
+                faults.delivery(Flow::Votes, to, 1),
+                faults.injected(InjectedFault::Blocked)
+            ),
+            (Delivery::Never, 1)
         );
 
         let bad = rules(
@@ -336,7 +339,7 @@ mod tests {
         );
         assert!(faults.set(&bad).is_err());
         assert_eq!(faults.order(), Some(1));
-        assert_eq!(faults.fate(Flow::Votes, to, 1), Fate::Never);
+        assert_eq!(faults.delivery(Flow::Votes, to, 1), Delivery::Never);
         faults
             .set(&Rules {
                 order: 3,
@@ -344,7 +347,10 @@ mod tests {
                 ..Rules::default()
             })
             .expect("good rules");
-        assert_eq!((faults.order(), faults.fate(Flow::Votes, to, 1)), (Some(3), Fate::Now));
+        assert_eq!(
+            (faults.order(), faults.delivery(Flow::Votes, to, 1)),
+            (Some(3), Delivery::Now)
+        );
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -361,7 +367,7 @@ mod tests {
             },
         ))
         .expect("good rules");
-        let Fate::Later(after, None) = faults.fate(Flow::Gossip, to, 1) else {
+        let Delivery::Later(after, None) = faults.delivery(Flow::Gossip, to, 1) else {
             panic!("it is delayed")
         };
 
@@ -377,7 +383,7 @@ mod tests {
         }
         assert_eq!(heard, [b"soon", b"late"]);
         assert!(begun.elapsed() >= Duration::from_millis(60));
-        assert_eq!(faults.done(Done::Delayed), 1);
+        assert_eq!(faults.injected(InjectedFault::Delayed), 1);
     }
 
     #[tokio::test]

@@ -1,6 +1,6 @@
 //! Injects faults below QUIC, by wrapping quinn's socket.
 
-use super::{Fate, Faults, delay_queue::Egress};
+use super::{Delivery, Faults, delay_queue::Egress};
 use bytes::Bytes;
 use quinn::{
     AsyncUdpSocket, Runtime as _, UdpPoller,
@@ -74,11 +74,11 @@ impl AsyncUdpSocket for FaultySocket {
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
         let bytes = transmit.contents.len();
-        match self.faults.fate(self.flow, transmit.destination, bytes) {
-            Fate::Now => self.inner.try_send(transmit),
+        match self.faults.delivery(self.flow, transmit.destination, bytes) {
+            Delivery::Now => self.inner.try_send(transmit),
             // To QUIC, the packet was sent and then lost by the network.
-            Fate::Never => Ok(()),
-            Fate::Later(delay, duplicate_delay) => {
+            Delivery::Never => Ok(()),
+            Delivery::Later(delay, duplicate_delay) => {
                 let bytes = Bytes::copy_from_slice(transmit.contents);
                 for after in [Some(delay), duplicate_delay].into_iter().flatten() {
                     let egress = Egress::Quic {
@@ -102,7 +102,7 @@ impl AsyncUdpSocket for FaultySocket {
     ) -> Poll<io::Result<usize>> {
         let received = ready!(self.inner.poll_recv(cx, bufs, meta))?;
         for meta in &mut meta[..received] {
-            if !self.faults.hears(self.flow, meta.addr) {
+            if !self.faults.allows_inbound(self.flow, meta.addr) {
                 // quinn treats an empty buffer as no packet at all.
                 meta.len = 0;
             }
@@ -114,7 +114,7 @@ impl AsyncUdpSocket for FaultySocket {
         self.inner.local_addr()
     }
 
-    /// One, so that the fate of each packet is decided separately.
+    /// One, so that the delivery of each packet is decided separately.
     fn max_transmit_segments(&self) -> usize {
         1
     }

@@ -1,6 +1,6 @@
 //! Fault rules, indexed for a fast lookup on every packet.
 
-use super::{Done, Fate};
+use super::{Delivery, InjectedFault};
 use std::{
     collections::HashMap,
     net::SocketAddr,
@@ -105,42 +105,48 @@ impl Table {
         self.peers.get(*self.by_address.get(&canonical(address))?)
     }
 
-    pub(crate) fn hears(&self, flow: Flow, from: SocketAddr) -> bool {
+    pub(crate) fn allows_inbound(&self, flow: Flow, from: SocketAddr) -> bool {
         self.peer_at(from)
             .is_none_or(|peer| !peer.is_inbound_blocked[flow as usize])
     }
 
-    pub(crate) fn cuts_address(&self, flow: Flow, peer: SocketAddr) -> bool {
+    pub(crate) fn blocks_address(&self, flow: Flow, peer: SocketAddr) -> bool {
         self.peer_at(peer).is_some_and(|peer| peer.is_cut(flow))
     }
 
-    pub(crate) fn cuts_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
+    pub(crate) fn blocks_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
         self.by_identity
             .get(peer)
             .is_some_and(|index| self.peers[*index].is_cut(flow))
     }
 
-    /// Decides the fate of an outgoing packet, and returns it with the counters to increment.
-    pub(crate) fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize, now: Instant) -> (Fate, [Option<Done>; 2]) {
+    /// Decides the delivery of an outgoing packet, and returns it with the counters to increment.
+    pub(crate) fn delivery(
+        &self,
+        flow: Flow,
+        to: SocketAddr,
+        bytes: usize,
+        now: Instant,
+    ) -> (Delivery, [Option<InjectedFault>; 2]) {
         let Some(peer) = self.peer_at(to) else {
-            return (Fate::Now, [None; 2]);
+            return (Delivery::Now, [None; 2]);
         };
         let Some(faults) = peer.outbound[flow as usize] else {
-            return (Fate::Now, [None; 2]);
+            return (Delivery::Now, [None; 2]);
         };
 
         if faults.block {
-            return (Fate::Never, [Some(Done::Blocked), None]);
+            return (Delivery::Never, [Some(InjectedFault::Blocked), None]);
         }
         if by_chance(faults.loss_percent) {
-            return (Fate::Never, [Some(Done::Lost), None]);
+            return (Delivery::Never, [Some(InjectedFault::Lost), None]);
         }
 
         let queueing_delay = match faults.rate_kbit {
             None => Duration::ZERO,
             Some(rate_kbit) => match peer.enqueue(flow, rate_kbit, bytes, now) {
                 Some(delay) => delay,
-                None => return (Fate::Never, [Some(Done::Overflowed), None]),
+                None => return (Delivery::Never, [Some(InjectedFault::Overflowed), None]),
             },
         };
         let draw_delay = || {
@@ -149,17 +155,21 @@ impl Table {
         };
 
         let delay = draw_delay();
-        let delayed = if delay.is_zero() { None } else { Some(Done::Delayed) };
+        let delayed = if delay.is_zero() {
+            None
+        } else {
+            Some(InjectedFault::Delayed)
+        };
         if by_chance(faults.duplicate_percent) {
             // The duplicate gets its own jitter, so it may overtake the original.
             (
-                Fate::Later(delay, Some(draw_delay())),
-                [delayed, Some(Done::Duplicated)],
+                Delivery::Later(delay, Some(draw_delay())),
+                [delayed, Some(InjectedFault::Duplicated)],
             )
         } else if delay.is_zero() {
-            (Fate::Now, [None; 2])
+            (Delivery::Now, [None; 2])
         } else {
-            (Fate::Later(delay, None), [delayed, None])
+            (Delivery::Later(delay, None), [delayed, None])
         }
     }
 }
@@ -189,8 +199,8 @@ mod tests {
         .expect("good rules")
     }
 
-    fn fate(table: &Table, flow: Flow, port: u16) -> Fate {
-        table.fate(flow, to(port), 1_000, Instant::now()).0
+    fn delivery(table: &Table, flow: Flow, port: u16) -> Delivery {
+        table.delivery(flow, to(port), 1_000, Instant::now()).0
     }
 
     #[test]
@@ -205,12 +215,12 @@ mod tests {
                 },
             )],
         );
-        assert!(!table.hears(Flow::Gossip, to(1)) && !table.hears(Flow::Gossip, to(2)));
-        assert!(table.hears(Flow::Gossip, to(3)) && table.hears(Flow::Turbine, to(1)));
-        assert_eq!(fate(&table, Flow::Turbine, 2), Fate::Never);
+        assert!(!table.allows_inbound(Flow::Gossip, to(1)) && !table.allows_inbound(Flow::Gossip, to(2)));
+        assert!(table.allows_inbound(Flow::Gossip, to(3)) && table.allows_inbound(Flow::Turbine, to(1)));
+        assert_eq!(delivery(&table, Flow::Turbine, 2), Delivery::Never);
         assert_eq!(
-            (fate(&table, Flow::Turbine, 3), fate(&table, Flow::Gossip, 1)),
-            (Fate::Now, Fate::Now)
+            (delivery(&table, Flow::Turbine, 3), delivery(&table, Flow::Gossip, 1)),
+            (Delivery::Now, Delivery::Now)
         );
     }
 
@@ -218,7 +228,7 @@ mod tests {
     fn an_ipv4_mapped_address_matches_its_ipv4_rule() {
         let table = table(&[Flow::Gossip], &[]);
         let mapped = SocketAddr::new(std::net::Ipv4Addr::LOCALHOST.to_ipv6_mapped().into(), 1);
-        assert!(!table.hears(Flow::Gossip, mapped));
+        assert!(!table.allows_inbound(Flow::Gossip, mapped));
     }
 
     #[test]
@@ -229,8 +239,10 @@ mod tests {
         };
         let peer = Pubkey::from([7; 32]);
         for table in [table(&[Flow::Sync], &[]), table(&[], &[(Flow::Sync, block)])] {
-            assert!(table.cuts_identity(Flow::Sync, &peer) && table.cuts_address(Flow::Sync, to(1)));
-            assert!(!table.cuts_identity(Flow::Gossip, &peer) && !table.cuts_identity(Flow::Sync, &Pubkey::default()));
+            assert!(table.blocks_identity(Flow::Sync, &peer) && table.blocks_address(Flow::Sync, to(1)));
+            assert!(
+                !table.blocks_identity(Flow::Gossip, &peer) && !table.blocks_identity(Flow::Sync, &Pubkey::default())
+            );
         }
         let slow = table(
             &[],
@@ -242,28 +254,28 @@ mod tests {
                 },
             )],
         );
-        assert!(!slow.cuts_identity(Flow::Sync, &peer));
+        assert!(!slow.blocks_identity(Flow::Sync, &peer));
     }
 
     #[test]
     fn loss_and_duplication_match_their_configured_percentages() {
-        let share = |faults, is: fn(&Fate) -> bool| {
+        let share = |faults, is: fn(&Delivery) -> bool| {
             let table = table(&[], &[(Flow::Votes, faults)]);
-            (0..10_000).filter(|_| is(&fate(&table, Flow::Votes, 1))).count()
+            (0..10_000).filter(|_| is(&delivery(&table, Flow::Votes, 1))).count()
         };
         let lost = share(
             LinkFaults {
                 loss_percent: 30.0,
                 ..LinkFaults::default()
             },
-            |fate| *fate == Fate::Never,
+            |delivery| *delivery == Delivery::Never,
         );
         let twice = share(
             LinkFaults {
                 duplicate_percent: 30.0,
                 ..LinkFaults::default()
             },
-            |fate| *fate == Fate::Later(Duration::ZERO, Some(Duration::ZERO)),
+            |delivery| *delivery == Delivery::Later(Duration::ZERO, Some(Duration::ZERO)),
         );
         // The standard deviation is 46, so these bounds never fail by chance.
         for count in [lost, twice] {
@@ -275,7 +287,7 @@ mod tests {
                     loss_percent: 100.0,
                     ..LinkFaults::default()
                 },
-                |fate| *fate == Fate::Never
+                |delivery| *delivery == Delivery::Never
             ),
             10_000
         );
@@ -291,7 +303,7 @@ mod tests {
         let table = table(&[], &[(Flow::Repair, faults)]);
         let mut seen = std::collections::BTreeSet::new();
         for _ in 0..100 {
-            let Fate::Later(after, None) = fate(&table, Flow::Repair, 1) else {
+            let Delivery::Later(after, None) = delivery(&table, Flow::Repair, 1) else {
                 panic!("it is delayed")
             };
             assert!(
@@ -317,16 +329,16 @@ mod tests {
         );
         let now = Instant::now();
         // 80 kilobits a second are ten packets of 1,000 bytes.
-        let fates: Vec<Fate> = (0..20)
-            .map(|_| table.fate(Flow::Turbine, to(1), 1_000, now).0)
+        let deliveries: Vec<Delivery> = (0..20)
+            .map(|_| table.delivery(Flow::Turbine, to(1), 1_000, now).0)
             .collect();
-        assert_eq!(fates[0], Fate::Later(Duration::from_millis(100), None));
-        assert_eq!(fates[9], Fate::Later(Duration::from_secs(1), None));
-        assert_eq!(fates[11..], [Fate::Never; 9]);
+        assert_eq!(deliveries[0], Delivery::Later(Duration::from_millis(100), None));
+        assert_eq!(deliveries[9], Delivery::Later(Duration::from_secs(1), None));
+        assert_eq!(deliveries[11..], [Delivery::Never; 9]);
         let later = now + Duration::from_secs(10);
         assert_eq!(
-            table.fate(Flow::Turbine, to(1), 1_000, later).0,
-            Fate::Later(Duration::from_millis(100), None)
+            table.delivery(Flow::Turbine, to(1), 1_000, later).0,
+            Delivery::Later(Duration::from_millis(100), None)
         );
     }
 }

@@ -1,6 +1,6 @@
 //! The IP echo client. It blocks, because a starting node has little else to do. An async caller uses a thread for it.
 
-use super::{Answer, PORTS_MAX, RESPONSE_BYTES, Request, TIMEOUT};
+use super::{IpEchoResponse, PORTS_MAX, RESPONSE_BYTES, Request, TIMEOUT};
 use std::{
     io::{self, Read as _, Write as _},
     net::{Shutdown, SocketAddr, TcpStream},
@@ -48,7 +48,7 @@ fn no_response_hint(tcp: &[u16]) -> String {
 ///
 /// # Errors
 /// [`EchoError`] says why there is no response and what to do.
-pub fn ask(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, EchoError> {
+pub fn ask(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<IpEchoResponse, EchoError> {
     let request = Request {
         tcp: pad_ports(tcp)?,
         udp: pad_ports(udp)?,
@@ -70,7 +70,7 @@ pub fn ask(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, Echo
             tcp: tcp.to_vec(),
         }),
         [b'H', b'T', b'T', b'P', ..] => Err(EchoError::Http { address }),
-        bytes => Answer::decode(bytes).ok_or(EchoError::Foreign { address }),
+        bytes => IpEchoResponse::decode(bytes).ok_or(EchoError::Foreign { address }),
     }
 }
 
@@ -115,7 +115,7 @@ mod tests {
     use std::{net::TcpListener, thread};
 
     /// Queries a mock server that sends these bytes.
-    fn ask_mock_server(answer: &'static [u8]) -> Result<Answer, EchoError> {
+    fn ask_mock_server(answer: &'static [u8]) -> Result<IpEchoResponse, EchoError> {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("bound");
         let server = thread::spawn(move || {
@@ -137,7 +137,7 @@ mod tests {
             ask_mock_server(b"\0\0\0\0\0\0\0\0\x7F\0\0\x01\x01\x39\x05\0\0\0\0\0\0\0\0\0\0\0\0").expect("an answer");
         assert_eq!(
             answer,
-            Answer {
+            IpEchoResponse {
                 public_ip: [127, 0, 0, 1].into(),
                 shred_version: Some(1_337)
             }

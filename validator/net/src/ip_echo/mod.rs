@@ -13,7 +13,7 @@ mod reach;
 mod server;
 
 pub use client::{EchoError, ask};
-pub use reach::{Ports, Unreached, unreachable};
+pub use reach::{Ports, UnreachablePort, unreachable};
 pub use server::serve;
 
 use serde::{Deserialize, Serialize};
@@ -61,14 +61,14 @@ impl Request {
 
 /// An IP echo response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Answer {
+pub struct IpEchoResponse {
     /// The address that the request came from.
     pub public_ip: IpAddr,
     /// The server's shred version, if it has one.
     pub shred_version: Option<u16>,
 }
 
-impl Answer {
+impl IpEchoResponse {
     fn encode(&self) -> [u8; RESPONSE_BYTES] {
         let mut bytes = bincode::serialize(&(HEADER, self)).expect("an address serialises");
         bytes.resize(RESPONSE_BYTES, 0);
@@ -107,42 +107,42 @@ mod tests {
 
     #[test]
     fn the_response_encoding_matches_agave() {
-        let answer = Answer {
+        let response = IpEchoResponse {
             public_ip: [10, 1, 2, 3].into(),
             shred_version: Some(0x1234),
         };
         let mut expected = vec![0, 0, 0, 0, 0, 0, 0, 0, 10, 1, 2, 3, 1, 0x34, 0x12];
         expected.resize(27, 0);
-        assert_eq!(answer.encode().to_vec(), expected);
+        assert_eq!(response.encode().to_vec(), expected);
         let ipv6 = IpAddr::V6(Ipv6Addr::new(1, 2, 3, 4, 5, 6, 7, 8));
-        for public_ip in [answer.public_ip, ipv6] {
+        for public_ip in [response.public_ip, ipv6] {
             for shred_version in [None, Some(0), Some(u16::MAX)] {
-                let answer = Answer {
+                let response = IpEchoResponse {
                     public_ip,
                     shred_version,
                 };
-                assert_eq!(Answer::decode(&answer.encode()), Some(answer));
+                assert_eq!(IpEchoResponse::decode(&response.encode()), Some(response));
             }
         }
     }
 
     #[test]
     fn truncated_responses_are_rejected_and_corrupt_ones_do_not_panic() {
-        let whole = Answer {
+        let whole = IpEchoResponse {
             public_ip: [10, 1, 2, 3].into(),
             shred_version: Some(7),
         }
         .encode();
         for length in 0..15 {
-            assert_eq!(Answer::decode(&whole[..length]), None, "{length} bytes");
+            assert_eq!(IpEchoResponse::decode(&whole[..length]), None, "{length} bytes");
         }
         for index in 0..whole.len() {
             for value in [1, 2, 0x7F, 0xFF] {
                 let mut bad = whole;
                 bad[index] = value;
-                let _ = Answer::decode(&bad);
+                let _ = IpEchoResponse::decode(&bad);
             }
         }
-        assert_eq!(Answer::decode(b"HTTP/1.1 400 Bad Request"), None);
+        assert_eq!(IpEchoResponse::decode(b"HTTP/1.1 400 Bad Request"), None);
     }
 }

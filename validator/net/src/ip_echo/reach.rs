@@ -25,7 +25,7 @@ pub struct Ports<'a> {
 
 /// A port that another node cannot reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Unreached {
+pub struct UnreachablePort {
     /// "UDP" or "TCP".
     pub protocol: &'static str,
     pub port: u16,
@@ -33,7 +33,7 @@ pub struct Unreached {
     pub key: &'static str,
 }
 
-impl fmt::Display for Unreached {
+impl fmt::Display for UnreachablePort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} port {} (--{})", self.protocol, self.port, self.key)
     }
@@ -43,7 +43,7 @@ impl fmt::Display for Unreached {
 ///
 /// # Errors
 /// If that node does not respond at all.
-pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<Unreached>, EchoError> {
+pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<UnreachablePort>, EchoError> {
     // Ask without ports first. If even that fails, a later failure would say nothing about our ports.
     ask_with_retries(address, &[], &[])?;
 
@@ -56,7 +56,7 @@ pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<Unreach
     // One unreachable TCP port suppresses the whole response, so each needs its own request.
     for (key, port) in ports.tcp {
         if ask_with_retries(address, &[*port], &[]).is_err() {
-            unreached.push(Unreached {
+            unreached.push(UnreachablePort {
                 protocol: "TCP",
                 port: *port,
                 key,
@@ -79,7 +79,10 @@ fn ask_with_retries(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<(),
 }
 
 /// Has up to [`PORTS_MAX`] sockets probed, and returns those that received nothing.
-fn unreachable_udp(address: SocketAddr, sockets: &[(&'static str, &UdpSocket)]) -> Result<Vec<Unreached>, EchoError> {
+fn unreachable_udp(
+    address: SocketAddr,
+    sockets: &[(&'static str, &UdpSocket)],
+) -> Result<Vec<UnreachablePort>, EchoError> {
     let port = |socket: &UdpSocket| socket.local_addr().map_or(0, |bound| bound.port());
     let mut waiting: Vec<_> = sockets.to_vec();
     for _ in 0..TRIES {
@@ -97,7 +100,7 @@ fn unreachable_udp(address: SocketAddr, sockets: &[(&'static str, &UdpSocket)]) 
     }
     Ok(waiting
         .into_iter()
-        .map(|(key, socket)| Unreached {
+        .map(|(key, socket)| UnreachablePort {
             protocol: "UDP",
             port: port(socket),
             key,
@@ -155,7 +158,7 @@ mod tests {
             unreachable(address, &Ports { tcp: &tcp, udp: &udp })
         });
         let unreached = unreached.await.expect("no panic").expect("an answer");
-        let named: Vec<String> = unreached.iter().map(Unreached::to_string).collect();
+        let named: Vec<String> = unreached.iter().map(UnreachablePort::to_string).collect();
         let expected = [
             format!("UDP port {walled_port} (--walled)"),
             format!("TCP port {} (--closed)", closed.port()),

@@ -1,7 +1,7 @@
 //! Serves the requests of other nodes. Nothing is sent anywhere but to the client's own address, which its TCP
 //! connection proves.
 
-use super::{Answer, HEADER, PORTS_MAX, REQUEST_BYTES, Request, TIMEOUT};
+use super::{HEADER, IpEchoResponse, PORTS_MAX, REQUEST_BYTES, Request, TIMEOUT};
 use crate::traffic::{Refused, Traffic};
 use std::{
     collections::BTreeSet,
@@ -114,12 +114,12 @@ async fn respond(mut stream: TcpStream, from: SocketAddr, shred_version: u16) ->
     probe_udp(stream.local_addr()?.ip(), ip, &request.udp).await?;
     probe_tcp(ip, &request.tcp).await?;
 
-    let answer = Answer {
+    let response = IpEchoResponse {
         public_ip: ip.to_canonical(),
         shred_version: Some(shred_version),
     };
     // Write it all at once, because Agave's client reads only once.
-    stream.write_all(&answer.encode()).await?;
+    stream.write_all(&response.encode()).await?;
     stream.shutdown().await
 }
 
@@ -158,7 +158,7 @@ mod tests {
         (address, traffic)
     }
 
-    async fn ask_async(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, EchoError> {
+    async fn ask_async(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<IpEchoResponse, EchoError> {
         let tcp = tcp.to_vec();
         let udp = udp.to_vec();
         tokio::task::spawn_blocking(move || ask(address, &tcp, &udp))
@@ -174,10 +174,10 @@ mod tests {
         let tcp_port = tcp.local_addr().expect("bound").port();
         let udp_port = udp.local_addr().expect("bound").port();
 
-        let answer = ask_async(address, &[tcp_port], &[udp_port]).await.expect("an answer");
+        let response = ask_async(address, &[tcp_port], &[udp_port]).await.expect("an answer");
         assert_eq!(
-            answer,
-            Answer {
+            response,
+            IpEchoResponse {
                 public_ip: [127, 0, 0, 1].into(),
                 shred_version: Some(1_337)
             }

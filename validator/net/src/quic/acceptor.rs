@@ -1,7 +1,7 @@
 //! Accepts connections: checks the limits, completes the handshake, and starts the protocol's receiver.
 
 use super::{
-    Closing, Dialer, Port, Protocol,
+    CloseReason, Dialer, Port, Protocol,
     connection_table::{Admitted, ConnectionTable, EntryId, Evicted, IdentityPolicy, PeerType, SharedBucket},
     datagram_receiver,
     inbound::Inbound,
@@ -120,7 +120,7 @@ impl Acceptor {
         if let Ok(Ok(connection)) = result {
             tokio::select! {
                 () = self.serve(&connection, id) => {}
-                _ = identity_change.changed() => Closing::Shutdown.close(self.port.protocol, &connection),
+                _ = identity_change.changed() => CloseReason::Shutdown.close(self.port.protocol, &connection),
             }
         } else {
             self.port.traffic.refuse(Refused::Handshake);
@@ -134,7 +134,7 @@ impl Acceptor {
         let protocol = self.port.protocol;
         let Some(peer) = tls::peer_identity(connection) else {
             self.port.traffic.refuse(Refused::Identity);
-            Closing::Identity.close(protocol, connection);
+            CloseReason::Identity.close(protocol, connection);
             return;
         };
         let Some(bucket) = self.admit_or_close(connection, id, peer) else {
@@ -163,7 +163,7 @@ impl Acceptor {
         tokio::select! {
             biased;
             () = receive => {}
-            () = lease.revoked() => Closing::Pruned.close(protocol, connection),
+            () = lease.revoked() => CloseReason::Pruned.close(protocol, connection),
         }
     }
 
@@ -182,7 +182,7 @@ impl Acceptor {
             }
             Err(why) => {
                 self.port.traffic.refuse(why);
-                Closing::TooMany.close(self.port.protocol, connection);
+                CloseReason::TooMany.close(self.port.protocol, connection);
                 None
             }
         }
@@ -194,9 +194,9 @@ impl Acceptor {
         };
         self.port.traffic.refuse(why);
         let closing = if why == Refused::ConnectionOfIdentity {
-            Closing::Replaced
+            CloseReason::Replaced
         } else {
-            Closing::Pruned
+            CloseReason::Pruned
         };
         closing.close(self.port.protocol, &connection);
     }

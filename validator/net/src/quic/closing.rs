@@ -5,7 +5,7 @@ use quinn::{Endpoint, VarInt};
 
 /// Why this node closes a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Closing {
+pub(crate) enum CloseReason {
     /// The node is shutting down, or has changed its identity.
     Shutdown,
     /// The certificate has no identity, or not the expected one.
@@ -20,7 +20,7 @@ pub(crate) enum Closing {
     Stream,
 }
 
-impl Closing {
+impl CloseReason {
     /// The code on the wire, for Turbine (protocol/transport.md#shreds) and for transactions
     /// (protocol/transport.md#transactions).
     #[must_use]

@@ -16,7 +16,7 @@
 //! A link that is connecting is never evicted for capacity.
 
 use super::QuicLimits;
-use crate::traffic::Unsent;
+use crate::traffic::SendFailure;
 use bytes::Bytes;
 use std::{
     collections::HashMap,
@@ -73,7 +73,7 @@ pub(super) enum SendAction<C> {
     /// Close `evicted`, and open a connection. The message was queued if it could be.
     Dial { dial: Dial, evicted: Option<C> },
     /// Nothing: it was dropped.
-    Dropped(Unsent),
+    Dropped(SendFailure),
 }
 
 /// What the dialer must do for a new set of warm peers.
@@ -123,14 +123,14 @@ impl<C: Clone> ConnectionCache<C> {
                     self.queued += 1;
                     return SendAction::Queued;
                 }
-                State::Connecting { .. } => return SendAction::Dropped(Unsent::Waiting),
+                State::Connecting { .. } => return SendAction::Dropped(SendFailure::Waiting),
                 State::Failed { .. } if is_backoff_over => {}
-                State::Failed { .. } => return SendAction::Dropped(Unsent::BackingOff),
+                State::Failed { .. } => return SendAction::Dropped(SendFailure::BackingOff),
             }
         } else {
             match self.evict_if_full(now) {
                 Ok(connection) => evicted = connection,
-                Err(CacheFull) => return SendAction::Dropped(Unsent::LinksFull),
+                Err(CacheFull) => return SendAction::Dropped(SendFailure::LinksFull),
             }
         }
 
@@ -455,7 +455,7 @@ mod tests {
         for number in 8..1_000 {
             assert_eq!(
                 cache.send(now, key(number), shred(), Queue),
-                SendAction::Dropped(Unsent::LinksFull)
+                SendAction::Dropped(SendFailure::LinksFull)
             );
         }
         assert_eq!(cache.len(), 8);
@@ -506,7 +506,7 @@ mod tests {
         }
         assert_eq!(
             cache.send(now, key(9), shred(), Queue),
-            SendAction::Dropped(Unsent::LinksFull)
+            SendAction::Dropped(SendFailure::LinksFull)
         );
         let later = now + seconds(1);
         assert!(matches!(dial(&mut cache, later, 9).1, Some(4..8)));
@@ -535,7 +535,7 @@ mod tests {
             let (dial, _) = dial(&mut cache, now, 1);
             cache.on_dial_failed(now, &dial);
             let failed = now;
-            while cache.send(now, key(1), Bytes::new(), Queue) == SendAction::Dropped(Unsent::BackingOff) {
+            while cache.send(now, key(1), Bytes::new(), Queue) == SendAction::Dropped(SendFailure::BackingOff) {
                 now += Duration::from_millis(100);
             }
             waits.push(now.duration_since(failed).as_millis());
@@ -597,7 +597,7 @@ mod tests {
         };
         assert_eq!(
             cache.send(now, key(1), shred(), IfNotOpen::Drop),
-            SendAction::Dropped(Unsent::Waiting)
+            SendAction::Dropped(SendFailure::Waiting)
         );
         assert_eq!((cache.queued, cache.on_connected(now, &dial, 1)), (0, Some(Vec::new())));
         assert!(matches!(
@@ -629,7 +629,7 @@ mod tests {
         );
         assert_eq!(
             cache.send(now, key(1), shred(), Queue),
-            SendAction::Dropped(Unsent::BackingOff)
+            SendAction::Dropped(SendFailure::BackingOff)
         );
     }
 

@@ -4,7 +4,7 @@
 //! reorder it, and drop what has become stale.
 
 use super::{Port, Protocol};
-use crate::traffic::{Traffic, TrafficKind, Unsent};
+use crate::traffic::{SendFailure, Traffic, TrafficKind};
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use quinn::{Connection, SendDatagramError};
@@ -53,7 +53,7 @@ impl DatagramSender {
         }
 
         let dropped = backlog.push(self.now(), bytes, priority);
-        self.traffic.lose(Unsent::SlowPeer, dropped);
+        self.traffic.lose(SendFailure::SlowPeer, dropped);
         self.has_backlog.notify_one();
     }
 
@@ -72,13 +72,13 @@ impl DatagramSender {
     /// Counts the backlog as lost, once the connection has ended.
     pub(super) fn abandon(&self) {
         while self.next().is_some() {
-            self.traffic.lose(Unsent::Unreachable, 1);
+            self.traffic.lose(SendFailure::Unreachable, 1);
         }
     }
 
     fn next(&self) -> Option<Bytes> {
         let mut backlog = lock(&self.backlog);
-        self.traffic.lose(Unsent::SlowPeer, backlog.drop_stale(self.now()));
+        self.traffic.lose(SendFailure::SlowPeer, backlog.drop_stale(self.now()));
         backlog.pop()
     }
 
@@ -89,7 +89,7 @@ impl DatagramSender {
     fn count(&self, result: Result<(), SendDatagramError>, len: usize) {
         match result {
             Ok(()) => self.traffic.count(self.kind, len),
-            Err(_) => self.traffic.lose(Unsent::Unreachable, 1),
+            Err(_) => self.traffic.lose(SendFailure::Unreachable, 1),
         }
     }
 }

@@ -4,7 +4,7 @@
 //! `DatagramSender::send_datagram`.
 
 use super::{
-    Closing, Port, Protocol,
+    CloseReason, Port, Protocol,
     connection_cache::{CloseCause, ConnectionCache, Dial, IfNotOpen, LinkKey, SendAction},
     datagram_sender::DatagramSender,
     mtu,
@@ -14,7 +14,7 @@ use super::{
 use crate::{
     registry::Lease,
     tls,
-    traffic::{Ended, Unsent},
+    traffic::{Ended, SendFailure},
 };
 use bytes::Bytes;
 use quinn::{Connection, ConnectionError};
@@ -139,13 +139,13 @@ impl Dialer {
         bytes: Bytes,
         if_not_open: IfNotOpen,
         priority: Priority,
-    ) -> Result<(), Unsent> {
+    ) -> Result<(), SendFailure> {
         // Under a peer limit, only admitted peers get shreds over QUIC.
         if let Some(registry) = self.port.turbine_registry()
             && let Some(peer) = &key.identity
             && !registry.try_send(peer)
         {
-            return Err(Unsent::LinksFull);
+            return Err(SendFailure::LinksFull);
         }
 
         let action = lock(&self.cache).send(Instant::now(), key, bytes, if_not_open);
@@ -158,7 +158,7 @@ impl Dialer {
         action: SendAction<Arc<DatagramSender>>,
         if_not_open: IfNotOpen,
         priority: Priority,
-    ) -> Result<(), Unsent> {
+    ) -> Result<(), SendFailure> {
         match action {
             SendAction::Transmit {
                 connection: sender,
@@ -175,7 +175,7 @@ impl Dialer {
                 self.spawn_connection(dial);
                 match if_not_open {
                     IfNotOpen::Queue => Ok(()),
-                    IfNotOpen::Drop => Err(Unsent::Waiting),
+                    IfNotOpen::Drop => Err(SendFailure::Waiting),
                 }
             }
             SendAction::Dropped(why) => Err(why),
@@ -198,7 +198,9 @@ impl Dialer {
         let warm_peers = self.choose_warm_peers(peers, myself);
         let update = lock(&self.cache).set_warm_peers(Instant::now(), &warm_peers);
 
-        self.port.traffic.lose(Unsent::Unreachable, update.dropped_messages);
+        self.port
+            .traffic
+            .lose(SendFailure::Unreachable, update.dropped_messages);
         for sender in update.evicted {
             self.prune(&sender.connection);
         }
@@ -217,7 +219,7 @@ impl Dialer {
 
     /// The number of links in the cache: open, connecting, or failed and remembered for their backoff.
     #[must_use]
-    pub fn links_kept(&self) -> usize {
+    pub fn cached_links(&self) -> usize {
         lock(&self.cache).len()
     }
 
@@ -275,7 +277,7 @@ impl Dialer {
     fn on_dial_failed(&self, dial: &Dial) {
         let now = Instant::now();
         let dropped_messages = lock(&self.cache).on_dial_failed(now, dial);
-        self.port.traffic.lose(Unsent::Unreachable, dropped_messages);
+        self.port.traffic.lose(SendFailure::Unreachable, dropped_messages);
     }
 
     fn on_closed(self: &Arc<Self>, dial: &Dial, error: &ConnectionError) {
@@ -300,7 +302,7 @@ impl Dialer {
 
     fn prune(&self, connection: &Connection) {
         self.port.traffic.end(Ended::Pruned);
-        Closing::Pruned.close(self.port.protocol, connection);
+        CloseReason::Pruned.close(self.port.protocol, connection);
     }
 }
 
@@ -308,7 +310,7 @@ impl Drop for Dialer {
     fn drop(&mut self) {
         let protocol = self.port.protocol;
         for sender in lock(&self.cache).connections() {
-            Closing::Shutdown.close(protocol, &sender.connection);
+            CloseReason::Shutdown.close(protocol, &sender.connection);
         }
     }
 }
@@ -332,10 +334,10 @@ async fn run_connection(dialer: Weak<Dialer>, port: Port, dial: Dial) {
     tokio::select! {
         _ = connection.closed() => {}
         () = sender.drain() => {}
-        _ = identity_change.changed() => Closing::Shutdown.close(port.protocol, &connection),
+        _ = identity_change.changed() => CloseReason::Shutdown.close(port.protocol, &connection),
         () = lease.revoked() => {
             port.traffic.end(Ended::Pruned);
-            Closing::Pruned.close(port.protocol, &connection);
+            CloseReason::Pruned.close(port.protocol, &connection);
         }
     }
 
@@ -361,7 +363,7 @@ async fn connect(port: &Port, key: &LinkKey) -> Option<Connected> {
     let Some(peer) = peer.filter(is_expected) else {
         tracing::warn!(to = %key.address, ?peer, "unexpected identity at a peer's address");
         port.traffic.end(Ended::Identity);
-        Closing::Identity.close(port.protocol, &connection);
+        CloseReason::Identity.close(port.protocol, &connection);
         return None;
     };
 

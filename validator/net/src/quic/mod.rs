@@ -41,7 +41,7 @@ mod throttle;
 mod transport;
 
 pub use acceptor::Acceptor;
-pub(crate) use closing::Closing;
+pub(crate) use closing::CloseReason;
 pub use dialer::Dialer;
 pub use limits::QuicLimits;
 pub use port::Port;

@@ -1,6 +1,6 @@
 //! The endpoint that a dialer and an acceptor share.
 
-use super::{Closing, Protocol, QuicError, QuicLimits, transport};
+use super::{CloseReason, Protocol, QuicError, QuicLimits, transport};
 use crate::{
     faults::QuicSocket,
     registry::{Lease, PeerRegistry},
@@ -76,9 +76,10 @@ impl Port {
         Ok(())
     }
 
-    /// Closes all connections with `Closing::Shutdown`, so that peers need not wait for a timeout, and accepts no more.
+    /// Closes all connections with `CloseReason::Shutdown`, so that peers need not wait for a timeout, and accepts no
+    /// more.
     pub fn close(&self) {
-        Closing::Shutdown.close_all(self.protocol, &self.endpoint);
+        CloseReason::Shutdown.close_all(self.protocol, &self.endpoint);
     }
 
     /// Waits until the peers have been notified of [`Self::close`], or until the timeout.
@@ -99,7 +100,7 @@ impl Port {
         let lease = self.lease(peer);
         if lease.is_none() {
             self.traffic.refuse(Refused::Connection);
-            Closing::TooMany.close(self.protocol, connection);
+            CloseReason::TooMany.close(self.protocol, connection);
         }
         lease
     }

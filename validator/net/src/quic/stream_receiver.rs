@@ -4,7 +4,7 @@
 //! inputs of their own.
 
 use super::{
-    Closing, Protocol,
+    CloseReason, Protocol,
     connection_table::Activity,
     inbound::Inbound,
     throttle::Throttle,
@@ -44,7 +44,7 @@ pub(super) async fn receive(inbound: &Inbound<'_>, throttle: &Throttle) {
 
         let Ok(count) = result else {
             inbound.port.traffic.refuse(Refused::Stream);
-            Closing::Stream.close(Protocol::Tpu, inbound.connection);
+            CloseReason::Stream.close(Protocol::Tpu, inbound.connection);
             return;
         };
         inbound.set_activity(Activity::Idle);

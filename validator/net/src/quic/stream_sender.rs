@@ -1,7 +1,7 @@
 //! Sends transactions, one on each unidirectional stream (protocol/transport.md#transactions).
 
 use super::Port;
-use crate::traffic::{Traffic, TrafficKind, Unsent};
+use crate::traffic::{SendFailure, Traffic, TrafficKind};
 use bytes::Bytes;
 use quinn::{Connection, WriteError};
 use std::{
@@ -47,7 +47,7 @@ impl StreamSender {
         let mut unsent = transactions.len();
         let permits = u32::try_from(unsent).unwrap_or(u32::MAX);
         let Ok(reservation) = Arc::clone(&self.capacity).try_acquire_many_owned(permits) else {
-            self.traffic.lose(Unsent::SlowPeer, unsent);
+            self.traffic.lose(SendFailure::SlowPeer, unsent);
             return;
         };
 
@@ -69,7 +69,7 @@ impl StreamSender {
             };
             let _ = timeout(batch_timeout, write_batch).await;
 
-            traffic.lose(Unsent::Unreachable, unsent);
+            traffic.lose(SendFailure::Unreachable, unsent);
             drop(reservation);
         });
     }

@@ -20,7 +20,7 @@ mod frames;
 mod link;
 pub(crate) mod tally;
 
-pub use tally::{Fault, Tally};
+pub use tally::{Fault, SyncCounters};
 
 use crate::{
     faults::Faults,
@@ -177,14 +177,14 @@ impl SyncNet {
     pub fn send(&self, link: LinkId, frame: Bytes) {
         let mut links = lock(&self.links);
         let Some(handle) = links.get(&link) else { return };
-        let tally = &self.owner.traffic.sync;
+        let counters = &self.owner.traffic.sync;
 
         let (victim, fault) = if frame.len() > self.limits.frame_bytes_max {
             tracing::error!(bytes = frame.len(), "a bulk sync frame exceeds the size limit");
             (link, Fault::Oversized)
-        } else if !handle.try_queue(frame, &tally.queued) {
+        } else if !handle.try_queue(frame, &counters.queued) {
             (link, Fault::Slow)
-        } else if tally.queued() > QUEUED_BYTES_MAX
+        } else if counters.queued() > QUEUED_BYTES_MAX
             && let Some((most_queued, _)) = links.iter().max_by_key(|(_, handle)| handle.queued())
         {
             // The total is over its limit, which need not be this link's fault.
@@ -193,7 +193,7 @@ impl SyncNet {
             return;
         };
 
-        tally.count(fault);
+        counters.count(fault);
         if let Some(handle) = links.remove(&victim) {
             handle.abort();
         }

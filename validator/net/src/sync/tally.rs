@@ -37,14 +37,14 @@ sundog_types::reasons! {
 
 /// The counters of the bulk sync transport.
 #[derive(Debug, Default)]
-pub struct Tally {
+pub struct SyncCounters {
     accepted: AtomicUsize,
     dialed: AtomicUsize,
     pub(super) queued: Arc<AtomicUsize>,
     faults: [AtomicU64; Fault::COUNT],
 }
 
-impl Tally {
+impl SyncCounters {
     /// Links that peers opened and that are still open.
     #[must_use]
     pub fn accepted(&self) -> usize {

@@ -17,7 +17,7 @@ pub async fn receive(socket: Arc<UdpSocket>, arrival: Arrival, endpoint: impl En
         let Ok((len, from)) = socket.recv_from(&mut buffer).await else {
             continue;
         };
-        if !endpoint.faults().hears(kind.flow(), from) {
+        if !endpoint.faults().allows_inbound(kind.flow(), from) {
             continue;
         }
 

@@ -2,9 +2,9 @@
 
 use super::{DATAGRAM_BYTES_MAX, Endpoint};
 use crate::{
-    faults::Fate,
+    faults::Delivery,
     quic::Dialer,
-    traffic::{TrafficKind, Unsent},
+    traffic::{SendFailure, TrafficKind},
 };
 use bytes::Bytes;
 use std::{
@@ -104,14 +104,14 @@ impl<E: Endpoint> Outgoing<E> {
     }
 
     /// Writes a datagram to the socket, unless an injected fault drops or delays it. A delayed one counts as sent.
-    fn transmit(&self, socket: &Arc<UdpSocket>, flow: Flow, to: SocketAddr, bytes: &[u8]) -> Result<(), Unsent> {
+    fn transmit(&self, socket: &Arc<UdpSocket>, flow: Flow, to: SocketAddr, bytes: &[u8]) -> Result<(), SendFailure> {
         let faults = self.shell.faults();
-        match faults.fate(flow, to, bytes.len()) {
-            Fate::Now => {
-                socket.send_to(bytes, to).map_err(|_| Unsent::Socket)?;
+        match faults.delivery(flow, to, bytes.len()) {
+            Delivery::Now => {
+                socket.send_to(bytes, to).map_err(|_| SendFailure::Socket)?;
             }
-            Fate::Never => return Err(Unsent::Fault),
-            Fate::Later(delay, duplicate_delay) => {
+            Delivery::Never => return Err(SendFailure::Fault),
+            Delivery::Later(delay, duplicate_delay) => {
                 faults.send_later(delay, socket, to, bytes);
                 if let Some(delay) = duplicate_delay {
                     faults.send_later(delay, socket, to, bytes);

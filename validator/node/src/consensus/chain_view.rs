@@ -4,7 +4,7 @@ use crate::{
     cluster::Cluster,
     config::Config,
     producer::BlockProducer,
-    replay::slots::{Block, FROZEN_MAX, FROZEN_RESERVE, Slots},
+    replay::slots::{BankForks, Block, FROZEN_MAX, FROZEN_RESERVE},
     slot_clock::SlotClock,
 };
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ const _: () = assert!(
 );
 
 /// What consensus starts from.
-pub(crate) struct Origin<'a> {
+pub(crate) struct ConsensusInit<'a> {
     pub(crate) config: &'a Config,
     pub(crate) root: &'a Bank,
     pub(crate) restarts: &'a Restarts,
@@ -41,7 +41,7 @@ pub(crate) struct ChainView<'a> {
     pub(crate) now: Now,
     pub(crate) config: &'a Config,
     pub(crate) clock: &'a SlotClock,
-    pub(crate) forks: &'a Slots,
+    pub(crate) forks: &'a BankForks,
     /// The last slot that consensus has rooted. The root of the forks trails it.
     pub(crate) root: Slot,
     pub(crate) confirmed: Slot,

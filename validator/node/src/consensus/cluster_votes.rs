@@ -5,7 +5,7 @@
 //! while a supermajority makes progress without this node.
 
 use super::chain_view::ChainView;
-use crate::replay::slots::Slots;
+use crate::replay::slots::BankForks;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_types::{Now, Pubkey, Slot, StakeThreshold, schedule::LEADER_WINDOW_SLOTS};
 
@@ -88,7 +88,7 @@ impl ClusterVotes {
     }
 
     /// The highest slot that this much stake has voted for or beyond, whether or not this node has it.
-    pub(crate) fn reached_by(&self, threshold: StakeThreshold, forks: &Slots) -> Option<Slot> {
+    pub(crate) fn reached_by(&self, threshold: StakeThreshold, forks: &BankForks) -> Option<Slot> {
         self.reached_without(None, threshold, forks)
     }
 
@@ -97,7 +97,7 @@ impl ClusterVotes {
         &self,
         excluded: Option<Pubkey>,
         threshold: StakeThreshold,
-        forks: &Slots,
+        forks: &BankForks,
     ) -> Option<Slot> {
         let stakes = forks.root_bank().current_epoch_stakes();
         let voters = self.latest.iter().filter(|(account, _)| Some(**account) != excluded);
@@ -121,7 +121,7 @@ impl ClusterVotes {
             || self.reached_by(StakeThreshold::OverOneThird, chain.forks) >= Some(slot)
     }
 
-    pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &Slots) {
+    pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &BankForks) {
         if self.first_voted.is_none() {
             let stakes = forks.root_bank().current_epoch_stakes();
             let heard = self
@@ -136,7 +136,7 @@ impl ClusterVotes {
         self.catch_up = self.catch_up.next(self.gap(forks), now, timeout);
     }
 
-    pub(super) fn lag(&self, forks: &Slots, may_give_up: bool) -> Lag {
+    pub(super) fn lag(&self, forks: &BankForks, may_give_up: bool) -> Lag {
         let gap = self.gap(forks);
         if may_give_up && self.catch_up == CatchUp::TimedOut {
             Lag::GaveUp
@@ -148,7 +148,7 @@ impl ClusterVotes {
     }
 
     /// The gap starts at the highest frozen block, not at our tip: lockouts may keep us on a shorter fork.
-    fn gap(&self, forks: &Slots) -> u64 {
+    fn gap(&self, forks: &BankForks) -> u64 {
         let voted = self.reached_by(StakeThreshold::OverOneThird, forks).unwrap_or_default();
         voted.get().saturating_sub(forks.highest().get())
     }

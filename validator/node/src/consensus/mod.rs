@@ -23,7 +23,7 @@ pub(crate) mod tower;
 
 use crate::slot_clock::{
     SlotClock,
-    lap::{Origin, ROTATION_SLOTS},
+    lap::{ClockAnchor, ROTATION_SLOTS},
     view::Expected,
 };
 use alpenglow::Alpenglow;
@@ -74,7 +74,7 @@ impl Consensus {
             Self::Tower(_) => (root.next(), None),
             Self::Alpenglow(alpenglow) => (alpenglow.votor.current(), Some(alpenglow.clock_limit())),
         };
-        SlotClock::new(Origin { slot, at: now }, limit, slot_time)
+        SlotClock::new(ClockAnchor { slot, at: now }, limit, slot_time)
     }
 
     pub(crate) fn expected(&self, chain: &ChainView<'_>) -> Expected<'_> {
@@ -133,7 +133,7 @@ impl Consensus {
 
     /// Whether this node would get the votes of the peers that it hears in gossip. Alpenglow's votes do not travel by
     /// gossip, but even a halted cluster repeats them every ten seconds.
-    pub(crate) fn hears_votes(&self, now: Now, within: Duration) -> bool {
+    pub(crate) fn is_receiving_votes(&self, now: Now, within: Duration) -> bool {
         match self {
             Self::Tower(_) => true,
             Self::Alpenglow(_) => self.votes().last_message.is_some_and(|at| now.since(at) <= within),

@@ -43,7 +43,7 @@ impl Obstacle {
     }
 
     /// This obstacle as an entry of the cluster's diagnosis.
-    pub(crate) fn hold(&self) -> Hold {
+    pub(crate) fn diagnosis(&self) -> Hold {
         match self.duty {
             Some(duty) => Hold::of_duty(duty, self.cause, &self.after_duty()),
             None => Hold::new(self.cause, self.why.clone()),
@@ -61,7 +61,7 @@ impl Obstacle {
         let cause = self.cause;
         match self.duty {
             Some(duty) => tracing::info!("this node cannot {duty}{} ({cause})", self.after_duty()),
-            None => tracing::info!("this node {}", self.hold()),
+            None => tracing::info!("this node {}", self.diagnosis()),
         }
     }
 

@@ -53,7 +53,7 @@ pub(crate) enum Effect {
     Finalized(Slot),
     /// Take the leader schedules from this bank, although it is not rooted yet.
     FixSchedule(Arc<Bank>),
-    /// The slot at the origin of the slot clock begins again now.
+    /// The slot at the anchor of the slot clock begins again now.
     RestartClock,
     Produce(producer::Input),
     Replay(replay::Input),

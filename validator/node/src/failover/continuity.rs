@@ -25,7 +25,7 @@ impl Continuity {
     pub fn retire(&mut self, node: &Node) {
         let mut view = node.view();
         self.keep_newer_banks(&mut view);
-        self.frozen.extend(node.slots().iter().map(|(slot, _)| slot));
+        self.frozen.extend(node.bank_forks().iter().map(|(slot, _)| slot));
         self.frozen.retain(|slot| *slot > view.finalized.slot());
         self.confirmed = Some(view.confirmed.slot());
         self.rooted = self.rooted.max(Some(view.root));

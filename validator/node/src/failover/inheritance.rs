@@ -22,14 +22,14 @@ pub struct SavedVotes {
 }
 
 /// A validator that looks for the latest tower of its vote account.
-pub(crate) struct Heir<'a> {
+pub(crate) struct TowerSuccessor<'a> {
     pub(crate) identity: &'a Keypair,
     pub(crate) vote_account: Pubkey,
     /// The file under its own identity.
     pub(crate) tower: Option<&'a [u8]>,
 }
 
-impl Heir<'_> {
+impl TowerSuccessor<'_> {
     /// The newest of the `others` that can belong to our vote account, rewritten for our identity. `None` if our own file
     /// is as new.
     pub(crate) fn inherit(&self, others: &[SavedVotes], bank: &Bank, restarts: &Restarts) -> Option<SavedVotes> {
@@ -97,7 +97,7 @@ impl Heir<'_> {
     fn rewrite(&self, file: &SavedVotes, consensus: ConsensusKind) -> Option<Vec<u8>> {
         if consensus.has_lockouts() {
             let signer = Identity::new(self.identity.insecure_clone());
-            start::sign_again(&file.bytes, &file.identity, &signer)
+            start::sign_tower_as(&file.bytes, &file.identity, &signer)
         } else {
             let history = History::decode(&file.bytes, &file.identity).ok()?;
             Some(history.encode_for(&self.identity.pubkey()))

@@ -16,7 +16,7 @@ use crate::{
     restart::fingerprint,
     slot_clock::lap::ROTATION_SLOTS,
 };
-use inheritance::{Heir, last_saved_slot};
+use inheritance::{TowerSuccessor, last_saved_slot};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use sundog_gossip::{KnownPeer, pull::entrypoints::KNOWN_MAX};
@@ -98,7 +98,7 @@ impl Incumbent<'_> {
         if node.cluster.wait.is_some() {
             return Err(Refusal::Restarting);
         }
-        let stakes = node.slots().root_bank().current_epoch_stakes();
+        let stakes = node.bank_forks().root_bank().current_epoch_stakes();
         let is_staked = |identity: &Pubkey| stakes.of_node(identity) > 0;
         if new.identity != node.identity() && is_staked(&new.identity) && is_staked(&node.identity()) {
             return Err(Refusal::BothStaked);
@@ -165,12 +165,12 @@ impl Incumbent<'_> {
         if is_hot_spare(&identity.pubkey(), voter, bank) {
             return None;
         }
-        let heir = Heir {
+        let successor = TowerSuccessor {
             identity,
             vote_account: voter.account,
             tower: own,
         };
-        heir.inherit(others, bank, &self.0.ledger().restarts().ok()?)
+        successor.inherit(others, bank, &self.0.ledger().restarts().ok()?)
     }
 
     /// The last slot that this node may have begun. `None` if it neither votes nor has stake.
@@ -186,11 +186,11 @@ impl Incumbent<'_> {
     /// The write that lets the successor start from this node's root.
     #[must_use]
     pub fn root_batch(self) -> Batch {
-        self.0.roots.last_write(self.0.slots()).unwrap_or_default()
+        self.0.roots.last_write(self.0.bank_forks()).unwrap_or_default()
     }
 
     fn newest_bank(&self) -> &Bank {
-        self.0.slots().newest_bank()
+        self.0.bank_forks().newest_bank()
     }
 
     /// The account that the new identity would vote with. Refuses if this node is not configured to vote for its stake.
@@ -253,7 +253,9 @@ impl Incumbent<'_> {
         let clock = node
             .clock_slot(node.now)
             .min(node.schedules.leaders.known_end().saturating_sub(2 * ROTATION_SLOTS));
-        let reached = clock.max(node.slots().highest()).max(last_saved.unwrap_or_default());
+        let reached = clock
+            .max(node.bank_forks().highest())
+            .max(last_saved.unwrap_or_default());
         let next_window_start = reached.next().get().next_multiple_of(LEADER_WINDOW_SLOTS);
         let next_window_end = Slot::new(next_window_start + LEADER_WINDOW_SLOTS - 1);
         next_window_end.max(ours)

@@ -1,7 +1,7 @@
 //! Reads blocks from the ledger for a bulk sync peer, off the node's thread.
 
 use sundog_ledger::Ledger;
-use sundog_turbine::sync::{Load, LoadWhat, Loaded, StoredBlock};
+use sundog_turbine::sync::{Load, LoadTarget, Loaded, StoredBlock};
 use sundog_types::{
     Hash, Slot,
     shred::{Parsed, Shred},
@@ -22,7 +22,7 @@ pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
     let lowest = lowest(ledger);
     let stored = |slot, shreds| StoredBlock { slot, shreds };
     let (blocks, next) = match load.what {
-        LoadWhat::Range { from, count, bytes_max } => match ledger.rooted_blocks(from, count, bytes_max, unwritten) {
+        LoadTarget::Range { from, count, bytes_max } => match ledger.rooted_blocks(from, count, bytes_max, unwritten) {
             Ok(range) => {
                 let blocks = range.blocks.into_iter().map(|block| stored(block.slot, block.shreds));
                 (blocks.collect(), range.next)
@@ -32,7 +32,7 @@ pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
                 (Vec::new(), from)
             }
         },
-        LoadWhat::Block { slot, block_id } => {
+        LoadTarget::Block { slot, block_id } => {
             let blocks = if may_be_final(ledger, unwritten, slot)
                 && let Some(shreds) = complete_block(ledger, slot, block_id)
             {
@@ -118,7 +118,7 @@ mod tests {
     }
 
     fn served_count(ledger: &Ledger, slot: u64, block_id: Hash) -> usize {
-        let what = LoadWhat::Block {
+        let what = LoadTarget::Block {
             slot: Slot::new(slot),
             block_id,
         };
@@ -135,7 +135,7 @@ mod tests {
             blocks.iter().map(|block| block.slot.get()).collect::<Vec<_>>()
         };
         assert_eq!(
-            served_slots(LoadWhat::Range {
+            served_slots(LoadTarget::Range {
                 from: Slot::new(5),
                 count: 9,
                 bytes_max: usize::MAX
@@ -143,7 +143,7 @@ mod tests {
             [6, 7, 8]
         );
         assert_eq!(
-            served_slots(LoadWhat::Range {
+            served_slots(LoadTarget::Range {
                 from: Slot::new(5),
                 count: 3,
                 bytes_max: usize::MAX
@@ -151,14 +151,14 @@ mod tests {
             [6, 7]
         );
         assert_eq!(
-            served_slots(LoadWhat::Block {
+            served_slots(LoadTarget::Block {
                 slot: Slot::new(8),
                 block_id: ids[&8]
             }),
             [8]
         );
         assert_eq!(
-            served_slots(LoadWhat::Block {
+            served_slots(LoadTarget::Block {
                 slot: Slot::new(5),
                 block_id: ids[&5]
             }),
@@ -197,7 +197,7 @@ mod tests {
     fn a_request_for_the_highest_slot_returns_nothing() {
         let (ledger, ids) = ledger();
         assert_eq!(served_count(&ledger, u64::MAX, ids[&6]), 0);
-        let what = LoadWhat::Range {
+        let what = LoadTarget::Range {
             from: Slot::new(u64::MAX),
             count: u64::MAX,
             bytes_max: usize::MAX,

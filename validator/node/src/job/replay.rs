@@ -17,7 +17,7 @@ use sundog_types::{
 
 /// How a block arrived, for the log line of its completion.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Tally {
+pub struct BlockStats {
     /// The number of data shreds in the block.
     pub shreds: u32,
     /// How many of them were recovered by erasure coding.
@@ -30,10 +30,10 @@ pub struct Tally {
 
 /// What the ledger keeps of a frozen bank.
 #[must_use]
-pub fn meta_of(bank: &Bank, tally: Tally) -> SlotMeta {
+pub fn meta_of(bank: &Bank, stats: BlockStats) -> SlotMeta {
     SlotMeta {
         parent: bank.parent_slot(),
-        last_index: tally.shreds.checked_sub(1),
+        last_index: stats.shreds.checked_sub(1),
         full: true,
         blockhash: bank.last_blockhash(),
         previous_blockhash: bank.parent_blockhash(),
@@ -57,13 +57,13 @@ pub enum Start {
     Bank {
         /// The bank so far.
         bank: Box<Bank>,
-        chain: ChainSoFar,
+        chain: PohProgress,
     },
 }
 
 /// How far a block's chain of hashes has been verified.
 #[derive(Clone, Copy, Debug)]
-pub struct ChainSoFar {
+pub struct PohProgress {
     /// The hash of the last entry.
     pub hash: Hash,
     pub ticks: TickPosition,
@@ -88,7 +88,7 @@ pub struct Replayed {
     pub slot: Slot,
     pub attempt: u64,
     /// The bank and its chain so far, or why the block can never become valid.
-    pub outcome: Result<(Box<Bank>, ChainSoFar), String>,
+    pub outcome: Result<(Box<Bank>, PohProgress), String>,
     /// The transactions of the segment, executed.
     pub committed: Vec<ExecutedTransaction>,
     pub entries: Vec<EntryOutline>,
@@ -98,7 +98,7 @@ pub struct Replayed {
 
 impl Start {
     /// The bank of a block of which nothing is executed yet.
-    pub(crate) fn child(parent: &Arc<Bank>, slot: Slot, leader: sundog_types::Pubkey) -> (Box<Bank>, ChainSoFar) {
+    pub(crate) fn child(parent: &Arc<Bank>, slot: Slot, leader: sundog_types::Pubkey) -> (Box<Bank>, PohProgress) {
         let mut bank = Box::new(Bank::child(parent, slot, leader));
         bank.begin_replay();
         let ticks = TickPosition {
@@ -106,7 +106,7 @@ impl Start {
             end: bank.max_tick_height(),
             hashes: 0,
         };
-        let chain = ChainSoFar {
+        let chain = PohProgress {
             hash: parent.last_blockhash(),
             ticks,
         };
@@ -183,7 +183,7 @@ impl Replay {
 /// A segment while it is executed.
 struct Segment<'a> {
     bank: Box<Bank>,
-    chain: ChainSoFar,
+    chain: PohProgress,
     committed: Vec<ExecutedTransaction>,
     entries: Vec<EntryOutline>,
     verifier: &'a Verifier,
@@ -297,7 +297,7 @@ mod tests {
     fn segment_on<'a>(parent: &Arc<Bank>, verifier: &'a Verifier) -> Segment<'a> {
         Segment {
             bank: Box::new(Bank::child(parent, parent.slot().next(), Pubkey::default())),
-            chain: ChainSoFar {
+            chain: PohProgress {
                 hash: Hash::default(),
                 ticks: TickPosition {
                     height: parent.tick_height(),

@@ -5,7 +5,7 @@ use super::Node;
 use crate::{
     consensus::ports::{Input as Consensus, LeaderStep},
     producer::ports::Input as Produce,
-    slot_clock::{Continuity, lap::Origin, stalls::Passed},
+    slot_clock::{Continuity, lap::ClockAnchor, stalls::Elapsed},
 };
 use sundog_types::Slot;
 
@@ -16,8 +16,9 @@ impl Node {
             match step {
                 LeaderStep::BuildOn(parent) => self.build_on(parent),
                 LeaderStep::Enter { slot, limit } => {
-                    let slot_time = self.slots().root_bank().slot_time(slot).duration;
-                    self.clock.start_at(Origin { slot, at: self.now }, limit, slot_time);
+                    let slot_time = self.bank_forks().root_bank().slot_time(slot).duration;
+                    self.clock
+                        .start_at(ClockAnchor { slot, at: self.now }, limit, slot_time);
                     self.turbine(sundog_turbine::Input::Tip(slot));
                     self.announce_new_origin();
                 }
@@ -26,7 +27,7 @@ impl Node {
                     self.produce(Produce::StopRecorder);
                 }
                 LeaderStep::Prepare { slot, parent, lap } => {
-                    if lap != self.clock.origin().at {
+                    if lap != self.clock.anchor().at {
                         self.clock.restart(lap);
                         self.produce(Produce::StopRecorder);
                     }
@@ -41,7 +42,7 @@ impl Node {
     }
 
     /// Runs the slot clock. If it has waited, so does every deadline that is counted in slots.
-    pub(super) fn advance_clock(&mut self, passed: Passed) {
+    pub(super) fn advance_clock(&mut self, passed: Elapsed) {
         let expected = self.consensus.expected(chain_view!(self));
         let delay = self.clock.advance(passed, &expected, clock_view!(self));
         if delay.is_zero() {
@@ -73,6 +74,6 @@ impl Node {
     /// Tells Gulf Stream that the clock has jumped, perhaps past our slots.
     fn announce_new_origin(&mut self) {
         self.announce_leaders(self.clock_slot(self.now));
-        self.gulfstream(sundog_gulfstream::Input::Overtaken);
+        self.gulfstream(sundog_gulfstream::Input::ForwardLeftovers);
     }
 }

@@ -81,9 +81,9 @@ use crate::{
     },
     ports::{Effect, Event, Input, Notice},
     producer::{BlockProducer, ports as producer},
-    replay::{Replayer, duplicate_proofs::DuplicateProofs, ledger_replay::LedgerReplay, slots::Slots},
+    replay::{Replayer, duplicate_proofs::DuplicateProofs, ledger_replay::LedgerReplay, slots::BankForks},
     roots::{Roots, schedules::Schedules},
-    slot_clock::{SlotClock, stalls::Passed},
+    slot_clock::{SlotClock, stalls::Elapsed},
     storage::Storage,
     sync::CatchUp,
     view::{Counters, Publisher},
@@ -200,7 +200,7 @@ impl Node {
 
     /// The state of each slot from the node's root on.
     #[must_use]
-    pub const fn slots(&self) -> &Slots {
+    pub const fn bank_forks(&self) -> &BankForks {
         self.replayer.forks()
     }
 
@@ -257,10 +257,10 @@ impl Node {
     /// Writes the newest root and the last slot led, so that the next run replays fewer blocks and skips no leader slot
     /// needlessly. The node must not be given another input.
     pub fn shut_down(&self, out: &mut Effects<Effect>) {
-        if let Some(batch) = self.roots.last_write(self.slots()) {
+        if let Some(batch) = self.roots.last_write(self.bank_forks()) {
             out.push(Effect::Write { batch, durable: None });
         }
-        if let Some(led) = self.producer.final_mark() {
+        if let Some(led) = self.producer.led_slot_at_shutdown() {
             out.extend(Effect::write(|batch| sundog_ledger::put_led(batch, led)));
         }
     }
@@ -276,14 +276,18 @@ impl Node {
         self.turbine.check_invariants();
         self.sync.machine.check_invariants();
         self.gulfstream.check_invariants();
-        let slot_time = self.slots().root_bank().slot_time(self.slots().root()).duration;
+        let slot_time = self
+            .bank_forks()
+            .root_bank()
+            .slot_time(self.bank_forks().root())
+            .duration;
         assert!(
             self.gulfstream.slot_time() <= slot_time,
             "Gulf Stream has missed a change of the slot time"
         );
 
         self.replayer.check_invariants();
-        self.roots.check_invariants(self.slots());
+        self.roots.check_invariants(self.bank_forks());
         self.producer.check_invariants();
         self.consensus.check_invariants(chain_view!(self));
     }
@@ -330,10 +334,10 @@ impl Node {
     /// Tells all parts of the root that the node starts from, and returns the first effects.
     pub(crate) fn start(mut self) -> (Self, Vec<Effect>) {
         self.apply_policies();
-        self.add_epochs(&Arc::clone(self.slots().root_bank()));
+        self.add_epochs(&Arc::clone(self.bank_forks().root_bank()));
         self.consensus(consensus::Input::Start);
         self.announce_root();
-        self.turbine(sundog_turbine::Input::Root(self.slots().root()));
+        self.turbine(sundog_turbine::Input::Root(self.bank_forks().root()));
 
         let mut effects = Vec::new();
         self.finish(&mut effects);
@@ -385,7 +389,7 @@ impl Node {
         if tip == self.config.first_slot {
             self.cluster.resumed_at = Some(0);
         } else {
-            self.cluster.resumed_at = self.slots().get(tip).map(|frozen| frozen.bank.block_height());
+            self.cluster.resumed_at = self.bank_forks().get(tip).map(|frozen| frozen.bank.block_height());
             self.consensus(consensus::Input::Resumed);
         }
     }
@@ -410,11 +414,14 @@ impl Node {
         self.turbine(sundog_turbine::Input::Tip(clock));
         self.announce_leaders(clock);
         self.publisher.activity.log_forwards(clock);
-        self.report_standing();
+        self.report_sync_position();
 
         self.consensus(consensus::Input::Maintain);
 
-        let last_block_ended = self.roots.ended(self.slots().highest()).unwrap_or(self.config.started);
+        let last_block_ended = self
+            .roots
+            .ended(self.bank_forks().highest())
+            .unwrap_or(self.config.started);
         let leaderless = self.consensus.leaderless(last_block_ended, chain_view!(self));
         let has_changed = self.cluster.leaderless != leaderless;
         self.cluster.leaderless = leaderless;
@@ -439,10 +446,10 @@ impl Node {
 
     fn set_time(&mut self, now: Now) {
         let is_later = !self.now.reached(now);
-        let passed = Passed::between(self.now, now, || self.poll_other_timeouts());
+        let passed = Elapsed::between(self.now, now, || self.poll_other_timeouts());
         self.now = now;
         self.running_time += passed.running;
-        self.gulfstream.trail.unix_ms = now.unix_ms;
+        self.gulfstream.tracer.unix_ms = now.unix_ms;
 
         // The slot clock is not told of a requested pause, because it would wait as it does for a stall.
         let was_paused = std::mem::take(&mut self.was_paused);

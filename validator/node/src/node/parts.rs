@@ -10,7 +10,7 @@ use crate::{
         ports::{self as consensus, Dump, Input as Consensus},
         tower::{dump, input::Input as Tower},
     },
-    job::replay::Tally,
+    job::replay::BlockStats,
     outbox::{Outbox, Routed},
     producer::ports::{self as producer, Input as Produce},
     replay::{
@@ -19,8 +19,8 @@ use crate::{
     },
     roots::{self, Input as Roots, RootsView},
     slot_clock::late_leaders::TimedBlock,
-    storage::Awaited,
-    sync::{self, Standing},
+    storage::WritePurpose,
+    sync::{self, SyncPosition},
 };
 use std::{sync::Arc, time::Duration};
 use sundog_runtime::Bank;
@@ -120,7 +120,8 @@ impl Node {
             E::MarkLed(slot) => {
                 let mut batch = Batch::default();
                 sundog_ledger::put_led(&mut batch, slot);
-                self.storage.write_durably(batch, Awaited::Led(slot), &mut self.out);
+                self.storage
+                    .write_durably(batch, WritePurpose::Led(slot), &mut self.out);
             }
             E::Timed(took) => self.clock.note_batch(self.now, took, self.running_time),
             E::NeedsFooter => {
@@ -150,14 +151,14 @@ impl Node {
         self.route(out, Self::route_replay);
     }
 
-    fn time_block(&mut self, bank: &Bank, tally: Tally) {
+    fn time_block(&mut self, bank: &Bank, stats: BlockStats) {
         let stakes = &bank.current_epoch_stakes();
         let block = TimedBlock {
             slot: bank.slot(),
             parent: bank.parent_slot(),
             leader: bank.leader(),
-            took: Duration::from_millis(tally.ms),
-            was_repaired: tally.repaired > 0,
+            took: Duration::from_millis(stats.ms),
+            was_repaired: stats.repaired > 0,
             running_time: self.running_time,
             stakes,
         };
@@ -177,16 +178,16 @@ impl Node {
             E::Inserted {
                 frozen,
                 stored,
-                tally,
+                stats,
                 ended,
             } => {
                 let slot = stored.slot;
-                let replay_ms = if frozen.mine { None } else { Some(tally.ms) };
+                let replay_ms = if frozen.mine { None } else { Some(stats.ms) };
                 self.publisher
                     .count_block(self.now, &stored, replay_ms, &mut self.counters);
                 self.roots.add_block(self.now, &frozen, &stored.transactions, ended);
                 self.producer.block_inserted(self.now, &frozen, &stored.transactions);
-                self.time_block(&frozen.bank, tally);
+                self.time_block(&frozen.bank, stats);
                 self.storage.unwritten_blocks.push(stored);
 
                 self.consensus(Consensus::Frozen(&frozen));
@@ -209,7 +210,7 @@ impl Node {
                 let length = self.turbine.length(slot).unwrap_or_default();
                 self.storage.dump(slot, length, &mut self.out);
                 if was_frozen {
-                    self.produce(Produce::Disown(slot));
+                    self.produce(Produce::LeaveToReplay(slot));
                 }
             }
         }
@@ -249,12 +250,13 @@ impl Node {
     fn route_roots(&mut self, effect: roots::Effect) {
         match effect {
             roots::Effect::Rooted(bank) => {
-                if self.schedules.grows_with(&bank) {
+                if self.schedules.fixes_new_schedule(&bank) {
                     self.add_epochs(&bank);
                 }
             }
             roots::Effect::Write { slot, batch } => {
-                self.storage.write_durably(batch, Awaited::Root(slot), &mut self.out)
+                self.storage
+                    .write_durably(batch, WritePurpose::Root(slot), &mut self.out)
             }
             roots::Effect::Moved(root) => self.set_root(root),
         }
@@ -263,13 +265,13 @@ impl Node {
     /// Prunes every part to a new root.
     fn set_root(&mut self, root: Slot) {
         // The chain starts above the old root, so it must be read before the forks are pruned.
-        let rooted = self.slots().chain_to(root);
+        let rooted = self.bank_forks().chain_to(root);
         self.replay(Replay::Root(root));
         self.duplicate_proofs.set_root(root);
         self.sync.fetched.keep_from(&root);
         self.consensus(Consensus::RootMoved);
 
-        let bank = Arc::clone(self.slots().root_bank());
+        let bank = Arc::clone(self.bank_forks().root_bank());
         bank.squash();
         self.storage.purge(&rooted, &self.roots.unwritten, &mut self.out);
 
@@ -280,7 +282,7 @@ impl Node {
         self.add_epochs(&bank);
         self.turbine(sundog_turbine::Input::Root(root));
         self.announce_root();
-        self.report_standing();
+        self.report_sync_position();
 
         self.update_roots(Roots::Advance);
     }
@@ -309,8 +311,8 @@ impl Node {
 
     /// Tells gossip which slots this node has, and which it wants to hear about.
     pub(super) fn announce_root(&mut self) {
-        let slot = self.slots().root();
-        let schedule = self.slots().root_bank().epoch_schedule();
+        let slot = self.bank_forks().root();
+        let schedule = self.bank_forks().root_bank().epoch_schedule();
         let epoch_slots = schedule.get_slots_in_epoch(schedule.get_epoch(slot.get()));
         // The reserve depends on what peers announce, and the tip may be several short epochs above the root.
         let window = epoch_slots.max(sundog_gossip::peer_slots::SPAN);
@@ -328,7 +330,7 @@ impl Node {
 
         let leaders = self.schedules.upcoming(clock).collect();
         self.gulfstream(sundog_gulfstream::Input::Leaders(Arc::new(leaders)));
-        let block_height = self.slots().root_bank().block_height();
+        let block_height = self.bank_forks().root_bank().block_height();
         self.gulfstream(sundog_gulfstream::Input::Tip {
             slot: clock,
             block_height,
@@ -337,7 +339,7 @@ impl Node {
 
     /// Tells Gulf Stream and Turbine if a feature gate has shortened the slots by `slot`. No gate lengthens them.
     fn announce_slot_time(&mut self, slot: Slot) {
-        let slot_time = self.slots().root_bank().slot_time(slot).duration;
+        let slot_time = self.bank_forks().root_bank().slot_time(slot).duration;
         if slot_time < self.gulfstream.slot_time() {
             self.gulfstream(sundog_gulfstream::Input::SlotTime(slot_time));
             self.turbine(sundog_turbine::Input::SlotTime(slot_time));
@@ -347,7 +349,7 @@ impl Node {
     pub(super) fn route_catch_up(&mut self, effect: sync::Effect) {
         match effect {
             sync::Effect::Offer { from, slot, shreds } => self.consensus(Consensus::Offered { from, slot, shreds }),
-            sync::Effect::Applied => self.report_standing(),
+            sync::Effect::Applied => self.report_sync_position(),
         }
     }
 
@@ -359,13 +361,13 @@ impl Node {
     }
 
     /// Tells bulk sync how far this node trails the cluster.
-    pub(crate) fn report_standing(&mut self) {
+    pub(crate) fn report_sync_position(&mut self) {
         if self.cluster.wait.is_some() {
             return;
         }
 
         let forks = self.replayer.forks();
-        let standing = Standing {
+        let position = SyncPosition {
             tip: self.tip().max(forks.root()),
             voted: self
                 .consensus
@@ -375,7 +377,7 @@ impl Node {
             lag: self.consensus.lag(chain_view!(self)),
             retained: self.storage.retention.from(),
         };
-        if let Some(state) = self.sync.update(&standing, forks, &mut self.out) {
+        if let Some(state) = self.sync.update(&position, forks, &mut self.out) {
             self.sync(sundog_turbine::sync::Input::Chain(state));
         }
     }

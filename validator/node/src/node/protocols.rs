@@ -3,20 +3,20 @@
 use super::{Node, Queued};
 use crate::{
     consensus::{alpenglow::input::Input as Alpenglow, ports::Input as Consensus, tower::input::Input as Tower},
-    job::{Done, Job, duplicate_proof::ProofCheck, replay::Tally},
+    job::{Done, Job, duplicate_proof::ProofCheck, replay::BlockStats},
     outbox::Outbox,
     ports::{Effect, Event, Input},
     producer::ports::{ExecutedBatch, Input as Produce},
     replay::{Input as Replay, progress::Arrival},
     roots::Input as Roots,
-    storage::Awaited,
+    storage::WritePurpose,
     sync::SyncView,
 };
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_gossip::{
-    CrdsData, Trouble,
+    CrdsData, HealthWarning,
     wire::{duplicate::DuplicateProof, kinds::SnapshotHashes},
 };
 use sundog_gulfstream::{DropReason, Source, Step, VerifiedTransaction, signature_of};
@@ -89,10 +89,10 @@ impl Node {
             Input::Done(done) => self.route_result(done),
             Input::Poh(effect) => self.produce(Produce::Poh(effect)),
             Input::Durable { id } => match self.storage.awaited.remove(&id) {
-                Some(Awaited::Votes(id)) => self.consensus(Consensus::Saved(id)),
-                Some(Awaited::Led(slot)) => self.produce(Produce::Marked(slot)),
-                Some(Awaited::Root(slot)) => self.update_roots(Roots::Written(slot)),
-                Some(Awaited::Blocks) | None => {}
+                Some(WritePurpose::Votes(id)) => self.consensus(Consensus::Saved(id)),
+                Some(WritePurpose::Led(slot)) => self.produce(Produce::Marked(slot)),
+                Some(WritePurpose::Root(slot)) => self.update_roots(Roots::Written(slot)),
+                Some(WritePurpose::Blocks) | None => {}
             },
             Input::Notice(notice) => self.take_notice(notice),
             Input::Sync(input) => self.sync(input),
@@ -145,7 +145,7 @@ impl Node {
 
         // Clients resend a transaction until they see its status, so this one may have landed already.
         if let Some(signature) = signature
-            && let Some(confirmed) = self.slots().get(self.roots.confirmed)
+            && let Some(confirmed) = self.bank_forks().get(self.roots.confirmed)
             && confirmed.bank.signature_status(&signature).is_some()
         {
             let block_height = confirmed.bank.block_height();
@@ -263,7 +263,7 @@ impl Node {
                 };
                 self.update_duplicate_proofs(|proofs, checks, out| proofs.claimed(claim, checks, out));
             }
-            E::AnotherInstance { gossip, .. } => {
+            E::DuplicateInstance { gossip, .. } => {
                 let at = gossip.map_or_else(String::new, |address| format!(" at {address}"));
                 let why = format!(
                     "duplicate instance: a newer instance is running with this node's identity{at}, so this one is \
@@ -271,11 +271,11 @@ impl Node {
                 );
                 self.out.push(Effect::Stop { why });
             }
-            E::Trouble(warning) => {
+            E::HealthWarning(warning) => {
                 if let Some(wait) = &mut self.cluster.wait
-                    && let Trouble::OtherShredVersion { address, theirs, .. } = &warning
+                    && let HealthWarning::OtherShredVersion { address, theirs, .. } = &warning
                 {
-                    wait.note_elsewhere(*address, *theirs);
+                    wait.note_other_shred_version(*address, *theirs);
                 }
                 self.out.push(Effect::Event(Event::Gossip(warning)));
             }
@@ -287,7 +287,7 @@ impl Node {
         self.gulfstream(sundog_gulfstream::Input::Peers(Arc::clone(peers)));
         self.sync(sync::Input::Peers(Arc::clone(peers)));
 
-        let stakes = self.slots().root_bank().current_epoch_stakes();
+        let stakes = self.bank_forks().root_bank().current_epoch_stakes();
         let is_first_supermajority = self.cluster.set_peers(Arc::clone(peers), self.config.identity, &stakes);
         // The clock of a new chain starts when the cluster is online, not when the first process is.
         if is_first_supermajority && self.tip() == self.config.first_slot {
@@ -302,7 +302,7 @@ impl Node {
 
     /// Starts the clock when the wait after a hard fork ends.
     pub(super) fn check_wait(&mut self) {
-        let stakes = self.slots().root_bank().current_epoch_stakes();
+        let stakes = self.bank_forks().root_bank().current_epoch_stakes();
         let Some(event) = self.cluster.check_wait(self.now, self.config.identity, &stakes) else {
             return;
         };
@@ -317,7 +317,7 @@ impl Node {
         match effect {
             E::Verify { id, items } => self.out.push(Effect::Run(Job::VerifyShreds { id, items })),
             E::Recover(job) => self.out.push(Effect::Run(Job::Recover(job))),
-            E::Timeline { slot, timeline } => {
+            E::ShredTimeline { slot, timeline } => {
                 self.out.extend(Effect::write(|batch| {
                     sundog_ledger::put_timeline(batch, slot, timeline.encode())
                 }));
@@ -397,7 +397,7 @@ impl Node {
                 self.storage.flush_slot(slot, &mut self.out);
                 self.alpenglow(Alpenglow::Arrived(slot));
 
-                let tally = Tally {
+                let stats = BlockStats {
                     shreds,
                     recovered,
                     repaired,
@@ -405,7 +405,7 @@ impl Node {
                 };
                 let arrival = Arrival {
                     at: self.now,
-                    tally,
+                    stats,
                     block_id,
                 };
                 self.replay(Replay::Arrived(slot, arrival));
@@ -461,7 +461,7 @@ impl Node {
             E::Check { id, packets } => self.out.push(Effect::Run(Job::CheckTransactions { id, packets })),
             E::Forward { to, addr, transactions } => {
                 for packet in &transactions {
-                    self.gulfstream.trail.mark(signature_of(packet), Step::Forwarded(to));
+                    self.gulfstream.tracer.mark(signature_of(packet), Step::Forwarded(to));
                 }
                 self.record_forward(to, transactions.len());
                 self.out.push(Effect::SendTransactions {
@@ -474,7 +474,7 @@ impl Node {
             E::SendBundleMessage { to, addr, message } => {
                 let count = self
                     .gulfstream
-                    .trail
+                    .tracer
                     .mark_bundle(message.packets(), &Step::Forwarded(to));
                 self.record_forward(to, count);
                 self.out.push(Effect::SendBundleMessage {

@@ -34,7 +34,7 @@ impl Node {
 
         self.publisher.skips.follow(self.roots.confirmed, self.replayer.forks());
         let view = View {
-            marks: self.gulfstream.trail.take(),
+            marks: self.gulfstream.tracer.take(),
             ..self.view()
         };
         self.out.push(Effect::Publish(Arc::new(view)));
@@ -47,7 +47,7 @@ impl Node {
 
         let forks = self.replayer.forks();
         let mut reach = Reach::new(self.now, &self.config, &self.cluster.peers, forks);
-        if !self.consensus.hears_votes(self.now, HEARD_WITHIN) && self.cluster.wait.is_none() {
+        if !self.consensus.is_receiving_votes(self.now, HEARD_WITHIN) && self.cluster.wait.is_none() {
             reach = reach.without_peer_stake();
         }
 
@@ -74,7 +74,7 @@ impl Node {
         self.consensus.votes().highest_seen.max(self.cluster.highest_shred)
     }
 
-    /// The current state. It has no transaction trail marks, because each mark is published only once.
+    /// The current state. It has no transaction trace marks, because each mark is published only once.
     pub(crate) fn view(&self) -> View {
         let chain = chain_view!(self);
         let forks = self.replayer.forks();
@@ -93,11 +93,11 @@ impl Node {
             .consensus
             .obstacles(chain, timeline)
             .iter()
-            .map(Obstacle::hold)
+            .map(Obstacle::diagnosis)
             .collect();
-        holds.extend(self.publisher.skips.hold());
+        holds.extend(self.publisher.skips.diagnosis());
         holds.extend(self.clock.diagnosis(self.now, timeline));
-        holds.extend(queue_status.hold(self.clock.slot_time(), &self.gulfstream));
+        holds.extend(queue_status.diagnosis(self.clock.slot_time(), &self.gulfstream));
 
         View {
             identity: self.config.identity,
@@ -107,7 +107,7 @@ impl Node {
             confirmed_fork: forks.chain_to(confirmed.slot()),
             is_reconfirming: self.ledger_replay.had_child_of(confirmed.slot()),
             activity: self.publisher.activity.clone(),
-            overtaking_priority: self.gulfstream.overtaking_priority(),
+            backlog_bypass_priority: self.gulfstream.backlog_bypass_priority(),
             last_busy_slot: self.publisher.last_busy_slot,
             readiness: self.publisher.readiness.readiness(),
             online_peers: self.publisher.readiness.reach().peers,

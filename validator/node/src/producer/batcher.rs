@@ -134,7 +134,7 @@ fn take_bundle(mut budget: Budget<'_>, slot: Slot, pool: &mut Gulfstream) -> Opt
     if budget.admit(candidate.transactions.iter().map(work_of)) {
         return Some(Batch::Bundle(candidate));
     }
-    pool.bundles.auction.give_back(candidate, slot);
+    pool.bundles.auction.requeue(candidate, slot);
     None
 }
 

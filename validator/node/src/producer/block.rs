@@ -1,12 +1,12 @@
 //! The block in production: its bank, and the one batch of transactions that is being executed or recorded.
 
 use super::batch::{BATCH_TRANSACTIONS, Batch};
-use super::bundle::Winner;
+use super::bundle::ExecutedBundle;
 use super::ports::{ExecutedBatch, Out, ProducerView};
 use super::tick_queue::Tick;
 use crate::{
     fee_payer::fee_payer_problem,
-    job::{Job, replay::Tally},
+    job::{Job, replay::BlockStats},
     replay::progress::{Contents, Frozen, NewBlock},
 };
 use solana_transaction_error::TransactionError;
@@ -40,7 +40,7 @@ pub(crate) struct WorkingBlock {
     /// The bundle that is being executed.
     pub(super) bundle: Option<Candidate>,
     /// The bundle that is being recorded.
-    winner: Option<Winner>,
+    winner: Option<ExecutedBundle>,
     /// The ticks that were added while a job had the bank. The block's tick count bounds them.
     unregistered_ticks: Vec<Hash>,
     /// Transactions that exceeded the cost limits, and wait for the next block.
@@ -178,7 +178,7 @@ impl WorkingBlock {
     /// Accepts all of an executed bundle and returns its mixin, or drops its result.
     pub(super) fn accept_bundle(
         &mut self,
-        winner: Option<Winner>,
+        winner: Option<ExecutedBundle>,
         batch: ExecutedBatch,
         pool: &mut Gulfstream,
         out: &mut Out,
@@ -230,9 +230,9 @@ impl WorkingBlock {
                 Step::Rejected(problem.unwrap_or_else(|| error.to_string()).into())
             };
             if *error == TransactionError::BlockhashNotFound {
-                pool.trail.mark_expiry(transaction.signature(), step);
+                pool.tracer.mark_expiry(transaction.signature(), step);
             } else {
-                pool.trail.mark(transaction.signature(), step);
+                pool.tracer.mark(transaction.signature(), step);
             }
         }
 
@@ -274,7 +274,7 @@ impl WorkingBlock {
                 continue;
             }
             if !transaction.is_vote() {
-                pool.trail.mark(transaction.signature(), Step::Executed(self.slot));
+                pool.tracer.mark(transaction.signature(), Step::Executed(self.slot));
                 non_votes += 1;
             }
             processed.push(transaction.into_transaction());
@@ -303,18 +303,18 @@ impl WorkingBlock {
             return false;
         };
         match self.winner.take() {
-            Some(winner) => pool.bundles.auction.give_back(winner.candidate, self.slot),
-            None => pool.give_back(recording.transactions),
+            Some(winner) => pool.bundles.auction.requeue(winner.candidate, self.slot),
+            None => pool.requeue(recording.transactions),
         }
         self.awaits_tick = true;
         true
     }
 
     pub(super) fn abandon(&mut self, pool: &mut Gulfstream) {
-        pool.give_back(std::mem::take(&mut self.left));
+        pool.requeue(std::mem::take(&mut self.left));
         self.cancel_batch(pool);
         if let Some(candidate) = self.bundle.take() {
-            pool.bundles.auction.give_back(candidate, self.slot);
+            pool.bundles.auction.requeue(candidate, self.slot);
         }
     }
 
@@ -323,7 +323,7 @@ impl WorkingBlock {
         if !self.left.is_empty() {
             pool.note_full_block();
         }
-        pool.give_back(std::mem::take(&mut self.left));
+        pool.requeue(std::mem::take(&mut self.left));
         self.ended = now;
         self.bank.take().expect("a block ends between two batches")
     }
@@ -349,7 +349,10 @@ impl WorkingBlock {
         NewBlock {
             frozen,
             contents,
-            tally: Tally { ms, ..Tally::default() },
+            stats: BlockStats {
+                ms,
+                ..BlockStats::default()
+            },
             ended: self.ended,
         }
     }

@@ -357,7 +357,7 @@ impl Broadcast {
 
         for _ in 0..SETS_PER_FLUSH {
             let Some(set) = self.release(marked) else { break };
-            out.turbine(sundog_turbine::Input::Own { set });
+            out.turbine(sundog_turbine::Input::Broadcast { set });
         }
         self.flush_again_at = if self.may_release(marked) { Some(now) } else { None };
     }

@@ -12,17 +12,17 @@ use sundog_runtime::bank::bundle::{self, Failure, TIP_LAMPORTS_MIN};
 use sundog_types::{Pubkey, RpcSlot};
 
 /// A bundle that succeeded, and waits for its entry.
-pub(super) struct Winner {
+pub(super) struct ExecutedBundle {
     pub(super) candidate: Candidate,
     pub(super) written: Vec<Pubkey>,
 }
 
 /// Returns the bundle if it is to be recorded. Otherwise the auction gets it back, or reports its failure.
-pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &mut Auction) -> Option<Winner> {
+pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &mut Auction) -> Option<ExecutedBundle> {
     let slot = batch.bank.slot();
     // The bundle exceeded this block's cost limits, and a part of it must not land alone.
     if !batch.left.is_empty() {
-        auction.give_back(candidate, slot.next());
+        auction.requeue(candidate, slot.next());
         return None;
     }
 
@@ -30,7 +30,7 @@ pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &
     let success = match bundle::outcome(&batch.executed) {
         Ok(success) => success,
         Err(failure) if may_be_behind && failure.error == TransactionError::BlockhashNotFound => {
-            auction.give_back(candidate, slot.next());
+            auction.requeue(candidate, slot.next());
             return None;
         }
         Err(failure) => {
@@ -42,7 +42,7 @@ pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &
     // The bid is only the sender's claim. A bundle that pays less must compete with what it does pay.
     let paid = success.tip_lamports;
     if paid >= candidate.bid.tip_lamports {
-        return Some(Winner {
+        return Some(ExecutedBundle {
             candidate,
             written: success.written,
         });
@@ -53,7 +53,7 @@ pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &
         auction.reject(&candidate, reason, &[]);
     } else {
         candidate.bid.tip_lamports = paid;
-        auction.give_back(candidate, slot);
+        auction.requeue(candidate, slot);
     }
     None
 }

@@ -29,7 +29,7 @@ use crate::{
     ports::Event,
     replay::{
         progress::{Contents, Frozen},
-        slots::{SLOTS_MAX, Slots},
+        slots::{BankForks, SLOTS_MAX},
     },
     scheduler::SlotPlan,
 };
@@ -151,7 +151,7 @@ impl BlockProducer {
     }
 
     /// The slot to lower the mark to at shutdown, so that the next run may lead the slots that were not begun.
-    pub(crate) fn final_mark(&self) -> Option<Slot> {
+    pub(crate) fn led_slot_at_shutdown(&self) -> Option<Slot> {
         let led = self.last_led().unwrap_or_default();
         if self.marking > Some(led) { Some(led) } else { None }
     }
@@ -187,7 +187,7 @@ impl BlockProducer {
             Input::EndEarlyIfDue => self.end_early_if_due(view, pool, out),
             Input::Frozen(bank) => self.frozen(bank, view, out),
             Input::Complete => self.complete(view, pool, out),
-            Input::Disown(slot) => {
+            Input::LeaveToReplay(slot) => {
                 self.disowned.insert(slot, ());
             }
             Input::Pruned => {
@@ -351,8 +351,8 @@ impl BlockProducer {
         let slot = batch.bank.slot();
         let Some(block) = self.block.as_mut().filter(|block| block.slot == slot) else {
             // The block was abandoned in the meantime, and another may take its transactions.
-            pool.give_back(batch.transactions);
-            pool.give_back(batch.left);
+            pool.requeue(batch.transactions);
+            pool.requeue(batch.left);
             return;
         };
 
@@ -364,7 +364,7 @@ impl BlockProducer {
             // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.
             // Those that it displaced must compete again now, or later arrivals would get the space whatever they pay.
             if batch.executed.first_rejected().is_some() {
-                pool.give_back(std::mem::take(&mut batch.left));
+                pool.requeue(std::mem::take(&mut batch.left));
             }
             block.accept_batch(batch, pool, out)
         };
@@ -495,7 +495,7 @@ impl BlockProducer {
         }
 
         let mut completed = block.complete(view.now, last_root, &mut pool.stages);
-        completed.tally.shreds = self.broadcast.data_shreds();
+        completed.stats.shreds = self.broadcast.data_shreds();
         out.push(Effect::Completed(Box::new(completed)));
     }
 
@@ -523,7 +523,7 @@ impl BlockProducer {
 }
 
 /// Whether the forks still have this version of a block. A root that came without an id is final, so it matches any.
-fn has_block(forks: &Slots, block: BlockRef) -> bool {
+fn has_block(forks: &BankForks, block: BlockRef) -> bool {
     let Some(frozen) = forks.get(block.slot) else {
         return false;
     };

@@ -32,7 +32,7 @@ impl BlockProducer {
         let Some(timed) = &block.timed else { return };
 
         // Certificates have moved the cluster past this slot.
-        if view.clock.origin().slot > block.slot {
+        if view.clock.anchor().slot > block.slot {
             out.push(Effect::NeedsFooter);
             return;
         }

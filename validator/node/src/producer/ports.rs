@@ -3,7 +3,7 @@
 use crate::{
     config::Config,
     outbox::Outbox,
-    replay::{progress::NewBlock, slots::Slots},
+    replay::{progress::NewBlock, slots::BankForks},
     slot_clock::SlotClock,
 };
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub(crate) struct ProducerView<'a> {
     pub(crate) config: &'a Config,
     pub(crate) clock: &'a SlotClock,
     pub(crate) leaders: &'a Leaders,
-    pub(crate) forks: &'a Slots,
+    pub(crate) forks: &'a BankForks,
     /// The root of this node's consensus, which events report.
     pub(crate) root: Slot,
     pub(crate) confirmed: Slot,
@@ -78,7 +78,7 @@ pub(crate) enum Input {
     /// Hand over our block if it is frozen and has its id.
     Complete,
     /// Leave this slot to replay, even if we produced a block in it.
-    Disown(Slot),
+    LeaveToReplay(Slot),
     /// Blocks have left the forks, perhaps our block's parent among them.
     Pruned,
     Shredded {

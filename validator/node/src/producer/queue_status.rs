@@ -44,7 +44,7 @@ impl QueueStatus {
     }
 
     /// A diagnosis for the user, if transactions are stuck.
-    pub(crate) fn hold(&self, slot_time: Duration, pool: &Gulfstream) -> Option<Hold> {
+    pub(crate) fn diagnosis(&self, slot_time: Duration, pool: &Gulfstream) -> Option<Hold> {
         let waited = self.last_block_ended.since(pool.oldest_held()?);
         if waited < STUCK_MIN.max(slot_time * STUCK_SLOTS) {
             return None;

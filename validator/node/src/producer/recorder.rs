@@ -11,7 +11,7 @@ use super::{
 use crate::{
     ports::Effect,
     replay::progress::Frozen,
-    slot_clock::{Continuity, pace::Pace},
+    slot_clock::{Continuity, pace::SlotTiming},
 };
 use sundog_poh::{RecorderConfig, RecorderInput, Refusal};
 use sundog_runtime::Bank;
@@ -68,7 +68,7 @@ impl Recorder {
         };
         if !parent.mine || run.block != Some(parent.bank.slot()) {
             Continuity::Broken
-        } else if run.is_ahead || self.ticks.has_left_the_chain() {
+        } else if run.is_ahead || self.ticks.has_diverged_from_recorder() {
             Continuity::OutOfStep
         } else {
             Continuity::InStep
@@ -106,7 +106,7 @@ impl Recorder {
         if let Some(run) = &self.run {
             let reaches_slot = run.block.unwrap_or(run.parent) == parent.slot() && slot <= run.last;
             // On a slow machine, keeping the hashes matters more than the timing of our ticks.
-            let is_on_time = !run.is_ahead || view.clock.pace().is_slow();
+            let is_on_time = !run.is_ahead || view.clock.timing().is_slow();
             if reaches_slot && is_on_time {
                 return None;
             }
@@ -116,7 +116,7 @@ impl Recorder {
         // A feature gate may have changed the slot time.
         let time = parent.slot_time(slot);
         let ticks_per_slot = self.config.ticks_per_slot;
-        let slot_time = Pace::of(slot, parent, view.config).slot_time();
+        let slot_time = SlotTiming::of(slot, parent, view.config).slot_time();
         let config = RecorderConfig {
             ticks_per_slot,
             tick: slot_time / u32::try_from(ticks_per_slot).expect("a genesis has a few thousand at most"),
@@ -124,7 +124,7 @@ impl Recorder {
         };
         if self.config != config {
             self.config = config;
-            out.external(Effect::Poh(RecorderInput::Pace(config)));
+            out.external(Effect::Poh(RecorderInput::SetConfig(config)));
         }
 
         // The recorder keeps running through our consecutive slots, for at most two more windows.
@@ -149,7 +149,7 @@ impl Recorder {
             generation: self.generation,
             tick_height,
             hash: parent.last_blockhash(),
-            since: view.clock.origin().at,
+            since: view.clock.anchor().at,
             until: TickHeight::end_of(last, ticks_per_slot),
         }));
         Some(last)

@@ -84,7 +84,7 @@ impl Bench {
         for effect in out.effects {
             match effect {
                 Routed::Part(effect) => self.effects.push(effect),
-                Routed::Turbine(sundog_turbine::Input::Own { .. }) => self.sets_sent += 1,
+                Routed::Turbine(sundog_turbine::Input::Broadcast { .. }) => self.sets_sent += 1,
                 Routed::External(crate::Effect::Run(job)) => jobs.push(job),
                 _ => {}
             }
@@ -146,7 +146,7 @@ fn a_block_freezes_after_its_last_tick_and_its_shreds_wait_for_the_mark() {
     assert!(!bench.producer.is_busy() && bench.producer.has_produced(Slot::new(2)));
     assert!(last > Slot::new(2));
     assert_eq!(
-        bench.producer.final_mark(),
+        bench.producer.led_slot_at_shutdown(),
         Some(Slot::new(2)),
         "the later slots were marked, but not begun"
     );

@@ -36,7 +36,7 @@ impl TickQueue {
     }
 
     /// Whether our block ends on another hash than the recorder's, so that the next block cannot use the ticks that follow.
-    pub(super) const fn has_left_the_chain(&self) -> bool {
+    pub(super) const fn has_diverged_from_recorder(&self) -> bool {
         self.has_late_batch
     }
 

@@ -5,7 +5,7 @@
 //! (protocol/votes.md#switching). They also hold the earlier run's votes that landed. If those are newer than the tower
 //! file, the file is stale, and none of them may be cast a second time.
 
-use super::slots::Slots;
+use super::slots::BankForks;
 use crate::job::load::last_shred;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -70,7 +70,7 @@ impl LedgerReplay {
     }
 
     /// Notes that a slot is frozen or dead.
-    pub(crate) fn block_done(&mut self, now: Now, slot: Slot, forks: &Slots) -> bool {
+    pub(crate) fn block_done(&mut self, now: Now, slot: Slot, forks: &BankForks) -> bool {
         if self.pending.remove(&slot).is_none() {
             return false;
         }
@@ -79,7 +79,7 @@ impl LedgerReplay {
     }
 
     /// Gives up the blocks whose parent is neither frozen nor still to come.
-    pub(crate) fn prune(&mut self, forks: &Slots) -> bool {
+    pub(crate) fn prune(&mut self, forks: &BankForks) -> bool {
         // Slots ascend, so giving up a block also gives up its descendants.
         for (slot, parent) in std::mem::take(&mut self.pending) {
             if forks.get(parent).is_some() || self.pending.contains_key(&parent) {
@@ -94,7 +94,7 @@ impl LedgerReplay {
         has_ended
     }
 
-    pub(crate) fn handle_timeout(&mut self, now: Now, forks: &Slots) -> bool {
+    pub(crate) fn handle_timeout(&mut self, now: Now, forks: &BankForks) -> bool {
         if self.last_progress.is_none_or(|progress| now.since(progress) < TIMEOUT) {
             return false;
         }

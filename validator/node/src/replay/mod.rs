@@ -11,7 +11,7 @@ mod tests;
 use crate::{
     job::{
         Job,
-        replay::{Replayed, Start, Tally, meta_of},
+        replay::{BlockStats, Replayed, Start, meta_of},
     },
     outbox::Outbox,
     ports::Event,
@@ -19,7 +19,7 @@ use crate::{
 };
 use bytes::Bytes;
 use progress::{Arrival, Contents, Frozen, NewBlock, Replaying, Stage};
-use slots::{Block, Slots};
+use slots::{BankForks, Block};
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::{FrozenBlock, Ledger, SlotMeta};
 use sundog_turbine::Turbine;
@@ -84,7 +84,7 @@ pub(crate) enum Effect {
     Inserted {
         frozen: Frozen,
         stored: Arc<FrozenBlock>,
-        tally: Tally,
+        stats: BlockStats,
         ended: Now,
     },
     /// A segment of this block that contains non-vote transactions took this long to replay.
@@ -99,17 +99,17 @@ pub(crate) enum Effect {
 type Out = Outbox<Effect>;
 
 pub(crate) struct Replayer {
-    forks: Slots,
+    forks: BankForks,
 }
 
 impl Replayer {
     pub(crate) fn new(root: Frozen) -> Self {
         Self {
-            forks: Slots::new(root),
+            forks: BankForks::new(root),
         }
     }
 
-    pub(crate) const fn forks(&self) -> &Slots {
+    pub(crate) const fn forks(&self) -> &BankForks {
         &self.forks
     }
 
@@ -276,7 +276,7 @@ impl Replayer {
         let NewBlock {
             frozen,
             mut contents,
-            tally,
+            stats,
             ended,
         } = block;
         contents.transactions.shrink_to_fit();
@@ -297,8 +297,8 @@ impl Replayer {
 
         // A last index in the meta means that every shred is stored. The last shreds of our block may not exist yet, so
         // its meta gets no shred count.
-        let stored_tally = if frozen.mine { Tally::default() } else { tally };
-        let meta = meta_of(&bank, stored_tally);
+        let stored_stats = if frozen.mine { BlockStats::default() } else { stats };
+        let meta = meta_of(&bank, stored_stats);
         out.write(|batch| sundog_ledger::put_meta(batch, slot, &meta));
         let stored = sundog_ledger::Block {
             slot,
@@ -310,7 +310,7 @@ impl Replayer {
         out.event(Event::BlockComplete {
             slot,
             parent,
-            tally,
+            stats,
             transactions,
             bank_hash: bank.hash(),
             root: view.root,
@@ -320,7 +320,7 @@ impl Replayer {
         out.push(Effect::Inserted {
             frozen,
             stored,
-            tally,
+            stats,
             ended,
         });
         out.is_view_stale = true;

@@ -1,6 +1,6 @@
 //! A block on its way from entry batches to a frozen bank.
 
-use crate::job::replay::{ChainSoFar, Replay, Start, Tally};
+use crate::job::replay::{BlockStats, PohProgress, Replay, Start};
 use bytes::Bytes;
 use std::{sync::Arc, time::Duration};
 use sundog_runtime::Bank;
@@ -39,7 +39,7 @@ impl Contents {
 pub(crate) struct NewBlock {
     pub(crate) frozen: Frozen,
     pub(crate) contents: Contents,
-    pub(crate) tally: Tally,
+    pub(crate) stats: BlockStats,
     /// When its last shred arrived, or we recorded its last entry.
     pub(crate) ended: Now,
 }
@@ -50,7 +50,7 @@ pub(super) enum Stage {
     AwaitingParent,
     /// A job has its bank.
     Running,
-    AwaitingBatches(Box<Bank>, ChainSoFar),
+    AwaitingBatches(Box<Bank>, PohProgress),
     Executed(Box<Bank>),
 }
 
@@ -58,7 +58,7 @@ pub(super) enum Stage {
 #[derive(Clone, Copy)]
 pub(crate) struct Arrival {
     pub(crate) at: Now,
-    pub(crate) tally: Tally,
+    pub(crate) stats: BlockStats,
     /// `None` if its last shreds are not one FEC set.
     pub(crate) block_id: Option<Hash>,
 }
@@ -121,7 +121,7 @@ impl Replaying {
 
     /// The finished block, once it is executed and has all its shreds.
     pub(super) fn take_block(&mut self, now: Now) -> Option<NewBlock> {
-        let Arrival { at, tally, block_id } = self.arrival?;
+        let Arrival { at, stats, block_id } = self.arrival?;
         let bank = match std::mem::replace(&mut self.stage, Stage::Running) {
             Stage::Executed(bank) => bank.into(),
             stage => {
@@ -141,7 +141,7 @@ impl Replaying {
         Some(NewBlock {
             frozen,
             contents,
-            tally: Tally { ms, ..tally },
+            stats: BlockStats { ms, ..stats },
             ended: at,
         })
     }

@@ -68,13 +68,13 @@ impl Usage {
 }
 
 /// The slots from the root on.
-pub struct Slots {
+pub struct BankForks {
     root: Slot,
     blocks: BTreeMap<Slot, Block>,
     pub(super) usage: Usage,
 }
 
-impl Slots {
+impl BankForks {
     pub(crate) fn new(root: Frozen) -> Self {
         let mut slots = Self {
             root: root.bank.slot(),

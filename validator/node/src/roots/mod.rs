@@ -7,7 +7,7 @@ use crate::{
     job::Job,
     outbox::Outbox,
     ports::Event,
-    replay::{progress::Frozen, slots::Slots},
+    replay::{progress::Frozen, slots::BankForks},
 };
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_runtime::Bank;
@@ -30,7 +30,7 @@ pub(crate) const WRITE_AFTER_TRANSACTIONS: u64 = 1_024;
 /// What the roots read.
 pub(crate) struct RootsView<'a> {
     pub(crate) now: Now,
-    pub(crate) forks: &'a Slots,
+    pub(crate) forks: &'a BankForks,
     pub(crate) leaders: &'a Leaders,
 }
 
@@ -180,7 +180,7 @@ impl Roots {
 
     /// The write that brings the bank on disk up to the root, at shutdown. There is none while another root is moving:
     /// its write may be in flight, and an older root must not follow it.
-    pub(crate) fn last_write(&self, forks: &Slots) -> Option<Batch> {
+    pub(crate) fn last_write(&self, forks: &BankForks) -> Option<Batch> {
         if self.moving.is_some() {
             return None;
         }
@@ -190,7 +190,7 @@ impl Roots {
         Some(batch)
     }
 
-    pub(crate) fn check_invariants(&self, forks: &Slots) {
+    pub(crate) fn check_invariants(&self, forks: &BankForks) {
         let root = forks.root();
         assert!(
             root <= self.local.min(self.finalized),
@@ -208,7 +208,7 @@ impl Roots {
 
     /// Starts to move the root to the highest block that is both rooted here and finalized. The bank on disk can then
     /// never be on an abandoned fork, and `finalized` reads come from exactly that bank.
-    fn advance(&mut self, forks: &Slots, out: &mut Out) {
+    fn advance(&mut self, forks: &BankForks, out: &mut Out) {
         let Some(target) = forks.ancestor_not_above(self.local, self.local.min(self.finalized)) else {
             return;
         };

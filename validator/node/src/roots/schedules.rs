@@ -54,13 +54,13 @@ impl Schedules {
     }
 
     /// Whether a rooted bank fixes a schedule that is not known yet.
-    pub(crate) fn grows_with(&self, bank: &Bank) -> bool {
+    pub(crate) fn fixes_new_schedule(&self, bank: &Bank) -> bool {
         self.next.get() <= bank.epoch_schedule().get_leader_schedule_epoch(bank.slot().get())
     }
 
     /// Adds the next schedule that a rooted bank fixes.
     pub(crate) fn add_next(&mut self, bank: &Bank) -> Option<EpochInfo> {
-        if !self.grows_with(bank) {
+        if !self.fixes_new_schedule(bank) {
             return None;
         }
         let info = self.epoch_info(bank, self.next)?;

@@ -92,7 +92,7 @@ fn notify(node: &mut Node, notice: Notice) {
 fn view(node: &Node) -> NodeView<'_> {
     NodeView {
         config: &node.config,
-        forks: node.slots(),
+        forks: node.bank_forks(),
         schedules: &node.schedules,
         peers: &node.cluster.peers,
     }

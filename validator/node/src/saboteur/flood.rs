@@ -14,7 +14,7 @@ use sundog_gossip::{
 use sundog_runtime::Bank;
 use sundog_turbine::{
     Route,
-    repair::wire::{Ask, Request},
+    repair::wire::{RepairType, Request},
 };
 use sundog_types::{
     Effects, Hash, Now, Slot, payments,
@@ -218,7 +218,7 @@ impl Forger<'_> {
                     recipient: peer.identity,
                     timestamp_ms: wallclock,
                     nonce: number as u32,
-                    ask: Ask::Orphan { slot },
+                    repair_type: RepairType::Orphan { slot },
                 };
                 let bytes = request.sign(&*config.signer);
                 Some(Effect::SendUdp {

@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn the_loader_deploys_the_valid_program_and_survives_malformed_ones() {
         let node = TestHarness::new(&[1]).node;
-        let bank = node.slots().root_bank();
+        let bank = node.bank_forks().root_bank();
         let fails_at = |number| {
             let transaction = payments::signed(
                 &node.config.key,

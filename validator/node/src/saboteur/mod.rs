@@ -76,13 +76,13 @@ impl Default for Saboteur {
 impl Saboteur {
     /// What the node does wrong.
     #[must_use]
-    pub const fn conduct(&self) -> &NodeFaults {
+    pub const fn node_faults(&self) -> &NodeFaults {
         &self.node_faults
     }
 
     /// The slot of our newest block, if it was tampered with.
     #[must_use]
-    pub fn lied_in(&self) -> Option<Slot> {
+    pub fn tampered_slot(&self) -> Option<Slot> {
         self.tampering.as_ref().map(|tampering| tampering.slot)
     }
 

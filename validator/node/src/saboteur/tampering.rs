@@ -1,6 +1,6 @@
 //! A Byzantine leader's tampering with one block: it makes the block invalid, or equivocates.
 
-use crate::{Done, ShredJob, Slots};
+use crate::{BankForks, Done, ShredJob};
 use bytes::BytesMut;
 use solana_keypair::Keypair;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ struct Duplicate {
 
 impl BlockTampering {
     /// Begins tampering with the block whose first batch this is.
-    pub(crate) fn begin(forks: &Slots, batch: &ShredJob, flaw: Option<Flaw>) -> Self {
+    pub(crate) fn begin(forks: &BankForks, batch: &ShredJob, flaw: Option<Flaw>) -> Self {
         let hash = forks
             .get(batch.shredder.parent())
             .map(|parent| parent.bank.last_blockhash())

@@ -1,11 +1,11 @@
 //! What the saboteur may read of the node.
 
-use crate::{config::Config, replay::slots::Slots, roots::schedules::Schedules};
+use crate::{config::Config, replay::slots::BankForks, roots::schedules::Schedules};
 use sundog_types::{Now, Slot, peer::Peer};
 
 pub(crate) struct NodeView<'a> {
     pub(crate) config: &'a Config,
-    pub(crate) forks: &'a Slots,
+    pub(crate) forks: &'a BankForks,
     pub(crate) schedules: &'a Schedules,
     /// All nodes in gossip, including this one.
     pub(crate) peers: &'a [Peer],

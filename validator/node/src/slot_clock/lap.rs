@@ -1,8 +1,8 @@
-//! Counts slots from an origin, in laps.
+//! Counts slots from an anchor, in laps.
 //!
 //! A block can cover only a limited number of skipped slots, and leaders are known for one epoch ahead. To survive a
-//! longer gap, the clock starts over at its origin's slot, as often as needed and on all nodes alike. Each such pass is a
-//! *lap*.
+//! longer gap, the clock starts over at its anchor's slot, as often as needed and on all nodes alike. Each such pass is
+//! a *lap*.
 
 use std::time::Duration;
 use sundog_types::{Now, Slot, schedule::Leaders};
@@ -17,12 +17,12 @@ const _: () = assert!(MISSING_SLOTS_MAX < 65_535);
 
 /// A slot, and when it begins. Slot `N` begins `N - slot` slot times later.
 #[derive(Clone, Copy)]
-pub(crate) struct Origin {
+pub(crate) struct ClockAnchor {
     pub(crate) slot: Slot,
     pub(crate) at: Now,
 }
 
-impl Origin {
+impl ClockAnchor {
     pub(super) fn slot_at(self, now: Now, slot_time: Duration) -> Slot {
         let elapsed_slots = now.since(self.at).as_micros() / slot_time.as_micros().max(1);
         self.slot
@@ -34,7 +34,7 @@ impl Origin {
         Some(self.at.after(slot_time * slots))
     }
 
-    /// The origin of the lap that `now` falls into.
+    /// The anchor of the lap that `now` falls into.
     pub(super) fn lap_at(self, now: Now, slot_time: Duration, leaders: &Leaders) -> Self {
         let lap = slot_time * self.slots_per_lap(leaders);
         let laps = now.since(self.at).as_micros() / lap.as_micros().max(1);

@@ -1,8 +1,8 @@
 //! The slot clock: which slot it is, and when each later slot begins (protocol/poh.md#slow-blocks).
 //!
-//! The clock counts slots from an [`Origin`]. Consensus chooses that origin: Tower BFT by building on a block, and
+//! The clock counts slots from a [`ClockAnchor`]. Consensus chooses that anchor: Tower BFT by building on a block, and
 //! Alpenglow by entering a slot. From there the clock runs in real time, except while it has a [`Reason`] to wait. Waiting
-//! moves the origin, and with it every later slot, so a slow machine skips no slots.
+//! moves the anchor, and with it every later slot, so a slow machine skips no slots.
 
 pub(crate) mod lap;
 pub(crate) mod late_leaders;
@@ -13,12 +13,12 @@ pub(crate) mod stalls;
 pub(crate) mod view;
 mod waits;
 
-use lap::Origin;
+use lap::ClockAnchor;
 use late_leaders::TimedBlock;
 use overload::Overload;
-use pace::Pace;
+use pace::SlotTiming;
 use slow_blocks::{Deadlines, SlowBlocks};
-use stalls::Passed;
+use stalls::Elapsed;
 use std::time::Duration;
 use sundog_cheats::Timeline;
 use sundog_reports::telemetry::Hold;
@@ -39,10 +39,10 @@ pub(crate) enum Continuity {
 }
 
 pub(crate) struct SlotClock {
-    origin: Origin,
+    anchor: ClockAnchor,
     /// The slot at which the clock stays until consensus moves it. Without one, the clock runs in [laps](lap).
     limit: Option<Slot>,
-    pace: Pace,
+    timing: SlotTiming,
     /// All waiting since the last block of another leader.
     waited: Duration,
     /// The waiting for [`Reason::Reserve`] since the last block.
@@ -53,11 +53,11 @@ pub(crate) struct SlotClock {
 }
 
 impl SlotClock {
-    pub(crate) fn new(origin: Origin, limit: Option<Slot>, slot_time: Duration) -> Self {
+    pub(crate) fn new(anchor: ClockAnchor, limit: Option<Slot>, slot_time: Duration) -> Self {
         Self {
-            origin,
+            anchor,
             limit,
-            pace: Pace::without_hashing(slot_time),
+            timing: SlotTiming::without_hashing(slot_time),
             waited: Duration::ZERO,
             waited_for_reserve: Duration::ZERO,
             slow_blocks: SlowBlocks::default(),
@@ -66,23 +66,23 @@ impl SlotClock {
         }
     }
 
-    pub(crate) const fn origin(&self) -> Origin {
-        self.origin
+    pub(crate) const fn anchor(&self) -> ClockAnchor {
+        self.anchor
     }
 
-    pub(crate) const fn pace(&self) -> Pace {
-        self.pace
+    pub(crate) const fn timing(&self) -> SlotTiming {
+        self.timing
     }
 
     /// The current length of a slot, which feature gates and slow hashing can change.
     pub(crate) fn slot_time(&self) -> Duration {
-        self.pace.slot_time()
+        self.timing.slot_time()
     }
 
     /// The slot whose leader should be producing.
     pub(crate) fn slot_at(&self, now: Now, leaders: &Leaders) -> Slot {
         match self.limit {
-            Some(limit) => self.origin.slot_at(now, self.slot_time()).min(limit),
+            Some(limit) => self.anchor.slot_at(now, self.slot_time()).min(limit),
             None => self.current_lap(now, leaders).slot_at(now, self.slot_time()),
         }
     }
@@ -90,7 +90,7 @@ impl SlotClock {
     /// The slot that the clock would be in without its limit and the reserve. RPC clients measure a halt against it.
     pub(crate) fn elapsed_slot(&self, now: Now, leaders: &Leaders) -> Slot {
         if self.limit.is_some() {
-            return self.origin.slot_at(now, self.slot_time());
+            return self.anchor.slot_at(now, self.slot_time());
         }
         self.slot_at(now, leaders)
             .saturating_add(self.slots_waited_for_reserve())
@@ -100,24 +100,24 @@ impl SlotClock {
         self.waited_for_reserve.div_duration_f64(self.slot_time()) as u64
     }
 
-    /// When the block of a slot is due. `None` for a slot before the origin.
+    /// When the block of a slot is due. `None` for a slot before the anchor.
     pub(crate) fn slot_end(&self, slot: Slot) -> Option<Now> {
-        self.origin.slot_end(slot, self.slot_time())
+        self.anchor.slot_end(slot, self.slot_time())
     }
 
-    pub(crate) fn current_lap(&self, now: Now, leaders: &Leaders) -> Origin {
-        self.origin.lap_at(now, self.slot_time(), leaders)
+    pub(crate) fn current_lap(&self, now: Now, leaders: &Leaders) -> ClockAnchor {
+        self.anchor.lap_at(now, self.slot_time(), leaders)
     }
 
     /// Whether the clock has waited long enough to be a slot behind the other validators, and could make that up. A
     /// machine that hashes slowly cannot: by the time it had hashed up to a later slot, that slot would have passed too.
     pub(crate) fn can_catch_up(&self) -> bool {
-        !self.pace.is_slow() && self.waited >= self.slot_time()
+        !self.timing.is_slow() && self.waited >= self.slot_time()
     }
 
     /// Why slots take much longer than they should, if they do.
     pub(crate) fn diagnosis(&self, now: Now, timeline: &Timeline) -> Option<Hold> {
-        self.pace
+        self.timing
             .diagnosis()
             .or_else(|| self.recent_waits.diagnosis(now, timeline))
     }
@@ -136,34 +136,34 @@ impl SlotClock {
             Continuity::InStep | Continuity::OutOfStep => scheduled.min(view.now),
         };
 
-        self.origin = Origin {
+        self.anchor = ClockAnchor {
             slot: parent.slot().next(),
             at,
         };
-        self.pace = Pace::of(self.origin.slot, parent, view.config);
+        self.timing = SlotTiming::of(self.anchor.slot, parent, view.config);
         self.waited_for_reserve = Duration::ZERO;
         if !is_ours {
             self.waited = Duration::ZERO;
         }
     }
 
-    /// Starts at `origin`, and runs no further than `limit`.
-    pub(crate) const fn start_at(&mut self, origin: Origin, limit: Slot, slot_time: Duration) {
-        self.origin = origin;
+    /// Starts at `anchor`, and runs no further than `limit`.
+    pub(crate) const fn start_at(&mut self, anchor: ClockAnchor, limit: Slot, slot_time: Duration) {
+        self.anchor = anchor;
         self.limit = Some(limit);
-        self.pace = Pace::without_hashing(slot_time);
+        self.timing = SlotTiming::without_hashing(slot_time);
     }
 
-    /// Lets the origin's slot begin again at another time.
+    /// Lets the anchor's slot begin again at another time.
     pub(crate) const fn restart(&mut self, at: Now) {
-        self.origin.at = at;
+        self.anchor.at = at;
     }
 
     /// Takes back up to this many slots of waiting, because the other validators have not waited.
     pub(crate) fn catch_up(&mut self, slots_behind: u64) {
         let time_behind = self.slot_time() * u32::try_from(slots_behind).unwrap_or(u32::MAX);
         let undone = self.waited.min(time_behind);
-        self.origin.at = before(self.origin.at, undone);
+        self.anchor.at = before(self.anchor.at, undone);
         self.waited -= undone;
     }
 
@@ -175,7 +175,7 @@ impl SlotClock {
     }
 
     pub(crate) fn note_block(&mut self, block: &TimedBlock<'_>, view: &ClockView<'_>) {
-        self.slow_blocks.note_block(block, self.pace.slot_time(), view);
+        self.slow_blocks.note_block(block, self.timing.slot_time(), view);
     }
 
     pub(crate) const fn set_overloaded(&mut self, is_overloaded: bool, running_time: Duration) {
@@ -184,7 +184,7 @@ impl SlotClock {
 
     /// Accounts for the time since the last input. Returns how much of it the clock has waited, which counts against no
     /// leader.
-    pub(crate) fn advance(&mut self, passed: Passed, expected: &Expected<'_>, view: &ClockView<'_>) -> Duration {
+    pub(crate) fn advance(&mut self, passed: Elapsed, expected: &Expected<'_>, view: &ClockView<'_>) -> Duration {
         let passed = self.overload.filter(passed);
 
         // A PoH leader's block can absorb a short stall. The leaders of a large localnet have several in every window.
@@ -208,11 +208,11 @@ impl SlotClock {
             };
         }
 
-        self.origin.at = self.origin.at.after(delay);
+        self.anchor.at = self.anchor.at.after(delay);
         self.waited += delay;
         // A slot that certificates have opened has begun, however long the node has waited.
         if self.limit.is_some() {
-            self.origin.at = self.origin.at.min(view.now);
+            self.anchor.at = self.anchor.at.min(view.now);
         }
         delay
     }
@@ -236,7 +236,7 @@ impl SlotClock {
 
     fn wait_for_slow_block(
         &mut self,
-        passed: Passed,
+        passed: Elapsed,
         stalled: Duration,
         expected: &Expected<'_>,
         view: &ClockView<'_>,
@@ -253,12 +253,12 @@ impl SlotClock {
             last_due = self.slot_at(before(view.now, stalled), view.leaders).saturating_sub(1);
         }
 
-        let origin = self.origin;
+        let anchor = self.anchor;
         let slot_time = self.slot_time();
         let slot_end = |slot: Slot| {
             let end = match expected.timeouts {
                 Some(timeouts) => timeouts.slot_end(slot)?,
-                None => origin.slot_end(slot, slot_time)?,
+                None => anchor.slot_end(slot, slot_time)?,
             };
             Some(end.after(stalled))
         };

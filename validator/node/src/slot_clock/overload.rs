@@ -3,7 +3,7 @@
 //! A node takes slow work for a sign that the whole machine is busy, so it waits and asks the others to wait. A node that
 //! is told that it alone is overloaded does neither, because Solana skips such a validator.
 
-use super::stalls::Passed;
+use super::stalls::Elapsed;
 use std::time::Duration;
 
 #[derive(Default)]
@@ -26,9 +26,9 @@ impl Overload {
     }
 
     /// The time that the clock may spend waiting for a slow block. Real stalls still hold the clock.
-    pub(super) const fn filter(&self, passed: Passed) -> Passed {
+    pub(super) const fn filter(&self, passed: Elapsed) -> Elapsed {
         if self.is_on {
-            Passed {
+            Elapsed {
                 running: Duration::ZERO,
                 ..passed
             }

@@ -12,14 +12,14 @@ const USUAL_SPEEDUP: u32 = 20;
 const MISSING_SLOTS_MAX: u32 = 1_000;
 
 #[derive(Clone, Copy)]
-pub(crate) struct Pace {
+pub(crate) struct SlotTiming {
     /// The length of a slot by the chain's rules.
     nominal: Duration,
     /// How long this machine takes for a slot's hashes.
     hashing: Duration,
 }
 
-impl Pace {
+impl SlotTiming {
     pub(crate) fn of(slot: Slot, bank: &Bank, config: &Config) -> Self {
         let time = bank.slot_time(slot);
         Self {

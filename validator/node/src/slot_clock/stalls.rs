@@ -8,14 +8,14 @@ const STALL_MIN: Duration = Duration::from_millis(20);
 
 /// The time between two inputs.
 #[derive(Clone, Copy)]
-pub(crate) struct Passed {
+pub(crate) struct Elapsed {
     /// The node was working, or had nothing to do.
     pub(crate) running: Duration,
     /// It should have run, and did not.
     pub(crate) stalled: Duration,
 }
 
-impl Passed {
+impl Elapsed {
     /// `due` tells when the node should have woken up.
     pub(crate) fn between(last: Now, now: Now, due: impl FnOnce() -> Option<Now>) -> Self {
         let elapsed = now.since(last);

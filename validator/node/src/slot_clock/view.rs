@@ -1,13 +1,13 @@
 //! What the slot clock reads of the node.
 
-use crate::{config::Config, replay::slots::Slots};
+use crate::{config::Config, replay::slots::BankForks};
 use sundog_gossip::table::Table;
 use sundog_types::{Now, Slot, schedule::Leaders};
 
 pub(crate) struct ClockView<'a> {
     pub(crate) now: Now,
     pub(crate) config: &'a Config,
-    pub(crate) forks: &'a Slots,
+    pub(crate) forks: &'a BankForks,
     /// The last slot that consensus has rooted.
     pub(crate) root: Slot,
     pub(crate) leaders: &'a Leaders,

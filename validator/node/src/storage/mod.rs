@@ -3,8 +3,8 @@
 pub(crate) mod retention;
 mod shred_buffer;
 
-use crate::{ports::Effect, replay::slots::Slots};
-use retention::Kept;
+use crate::{ports::Effect, replay::slots::BankForks};
+use retention::RetainedBlocks;
 use shred_buffer::ShredBuffer;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_ledger::{FrozenBlock, Ledger};
@@ -29,7 +29,7 @@ impl Ids {
 }
 
 /// The purpose of a durable write.
-pub(crate) enum Awaited {
+pub(crate) enum WritePurpose {
     /// Our saved votes, with the id that consensus gave them.
     Votes(u64),
     /// The blocks that those votes are for.
@@ -42,12 +42,12 @@ pub(crate) enum Awaited {
 
 pub(crate) struct Storage {
     pub(crate) ledger: Ledger,
-    pub(crate) retention: Kept,
+    pub(crate) retention: RetainedBlocks,
     has_logged_purge: bool,
     pub(crate) ids: Ids,
     pub(crate) shred_buffer: ShredBuffer,
     /// The durable writes in flight: those of the votes, of one root, and of a few leader slots.
-    pub(crate) awaited: BTreeMap<u64, Awaited>,
+    pub(crate) awaited: BTreeMap<u64, WritePurpose>,
     /// Votes for [`Self::save_votes`]. Consensus saves no others until these are durable.
     pub(crate) unsaved_votes: Option<(u64, Vec<u8>)>,
     /// The blocks that the current input has frozen, for [`Self::write_transactions`].
@@ -55,7 +55,7 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
-    pub(crate) fn new(retention: Kept, ledger: Ledger) -> Self {
+    pub(crate) fn new(retention: RetainedBlocks, ledger: Ledger) -> Self {
         Self {
             ledger,
             retention,
@@ -68,7 +68,7 @@ impl Storage {
         }
     }
 
-    pub(crate) fn write_durably(&mut self, batch: Batch, purpose: Awaited, out: &mut Effects<Effect>) {
+    pub(crate) fn write_durably(&mut self, batch: Batch, purpose: WritePurpose, out: &mut Effects<Effect>) {
         out.push(Effect::Write {
             batch,
             durable: Some(self.register_write(purpose)),
@@ -139,13 +139,13 @@ impl Storage {
             return;
         };
         // Writes keep their order, so an empty durable write flushes all earlier ones.
-        self.write_durably(Batch::default(), Awaited::Blocks, out);
-        let id = self.register_write(Awaited::Votes(votes));
+        self.write_durably(Batch::default(), WritePurpose::Blocks, out);
+        let id = self.register_write(WritePurpose::Votes(votes));
         out.push(Effect::SaveTower { id, bytes });
     }
 
     /// Writes the transactions of new blocks that have not been dumped since.
-    pub(crate) fn write_transactions(&mut self, forks: &Slots, out: &mut Effects<Effect>) {
+    pub(crate) fn write_transactions(&mut self, forks: &BankForks, out: &mut Effects<Effect>) {
         let blocks = self
             .unwritten_blocks
             .drain(..)
@@ -154,7 +154,7 @@ impl Storage {
     }
 
     /// Remembers the purpose of a durable write. Returns the id that its acknowledgment will carry.
-    fn register_write(&mut self, purpose: Awaited) -> u64 {
+    fn register_write(&mut self, purpose: WritePurpose) -> u64 {
         let id = self.ids.take();
         self.awaited.insert(id, purpose);
         id

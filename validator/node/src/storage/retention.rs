@@ -64,7 +64,7 @@ struct BlockSize {
 
 /// The rooted blocks that are kept.
 #[derive(Debug)]
-pub(crate) struct Kept {
+pub(crate) struct RetainedBlocks {
     bounds: Retention,
     /// The lowest slot whose block stays.
     from: Slot,
@@ -79,10 +79,10 @@ pub(crate) struct Kept {
     reached: Option<Limit>,
 }
 
-impl Kept {
+impl RetainedBlocks {
     /// Measures the blocks from the root downward, and stops reading once a limit is exceeded.
     pub(crate) fn new(bounds: Retention, ledger: &Ledger, root: Slot) -> Result<Self, LedgerError> {
-        let mut kept = Self {
+        let mut retained = Self {
             bounds,
             from: Slot::ZERO,
             blocks: VecDeque::new(),
@@ -102,15 +102,15 @@ impl Kept {
         if bounds.limits_size() {
             let mut next = Some(root);
             while let Some(slot) = next
-                && kept.exceeded_limit(root).is_none()
+                && retained.exceeded_limit(root).is_none()
             {
-                let size = kept.count(slot, ledger)?;
-                kept.blocks.push_front(size);
+                let size = retained.count(slot, ledger)?;
+                retained.blocks.push_front(size);
                 next = slot.previous().filter(|slot| *slot >= lowest);
             }
         }
-        kept.enforce_limits(root);
-        Ok(kept)
+        retained.enforce_limits(root);
+        Ok(retained)
     }
 
     /// The lowest slot whose block stays.
@@ -235,7 +235,7 @@ mod tests {
     fn the_shred_limit_purges_the_oldest_blocks_but_keeps_the_last_slots() {
         let ledger = ledger();
         let from = |slots, shreds, root| {
-            let kept = Kept::new(
+            let retained = RetainedBlocks::new(
                 Retention {
                     slots,
                     shreds,
@@ -245,7 +245,7 @@ mod tests {
                 Slot::new(root),
             )
             .expect("memory");
-            kept.from().get()
+            retained.from().get()
         };
         assert_eq!([from(600, None, 700), from(800, None, 700)], [100, 0]);
         // 625 blocks, and the slot without one.
@@ -266,7 +266,7 @@ mod tests {
         let empty = Ledger::new(Arc::new(MemoryStore::default()));
         let root = Slot::new(100_000);
         for (shreds, bytes) in [(Some(10_000), None), (None, Some(10_000))] {
-            let kept = Kept::new(
+            let retained = RetainedBlocks::new(
                 Retention {
                     slots: u64::MAX,
                     shreds,
@@ -276,7 +276,7 @@ mod tests {
                 root,
             )
             .expect("memory");
-            let slots: Vec<Slot> = kept.blocks.iter().map(|block| block.slot).collect();
+            let slots: Vec<Slot> = retained.blocks.iter().map(|block| block.slot).collect();
             assert_eq!(slots, [root]);
         }
     }
@@ -284,7 +284,7 @@ mod tests {
     #[test]
     fn blocks_after_a_served_snapshot_are_not_purged() {
         let ledger = ledger();
-        let mut kept = Kept::new(
+        let mut retained = RetainedBlocks::new(
             Retention {
                 slots: 800,
                 shreds: Some(0),
@@ -301,10 +301,10 @@ mod tests {
             (Some(90), 690, 90),
         ] {
             if let Some(slot) = snapshot {
-                kept.serve_from(Slot::new(slot));
+                retained.serve_from(Slot::new(slot));
             }
-            kept.root(&[Slot::new(root)], &ledger).expect("memory");
-            assert_eq!(kept.from().get(), from, "root {root}");
+            retained.root(&[Slot::new(root)], &ledger).expect("memory");
+            assert_eq!(retained.from().get(), from, "root {root}");
         }
     }
 
@@ -317,14 +317,17 @@ mod tests {
                 shreds,
                 bytes: None,
             };
-            let mut kept = Kept::new(bounds, &ledger, Slot::new(250)).expect("memory");
+            let mut retained = RetainedBlocks::new(bounds, &ledger, Slot::new(250)).expect("memory");
             for root in [251, 270, 299, 302, 699, 700] {
-                let first = kept.blocks.back().map_or(251, |block| block.slot.get() + 1);
+                let first = retained.blocks.back().map_or(251, |block| block.slot.get() + 1);
                 let chain: Vec<Slot> = (first..=root).filter(|slot| *slot != 300).map(Slot::new).collect();
-                kept.root(&chain, &ledger).expect("memory");
-                let started = Kept::new(bounds, &ledger, Slot::new(root)).expect("memory");
-                assert_eq!(kept.from(), started.from(), "{shreds:?}, root {root}");
-                assert_eq!(kept.shreds, kept.blocks.iter().map(|block| block.shreds).sum::<u64>());
+                retained.root(&chain, &ledger).expect("memory");
+                let started = RetainedBlocks::new(bounds, &ledger, Slot::new(root)).expect("memory");
+                assert_eq!(retained.from(), started.from(), "{shreds:?}, root {root}");
+                assert_eq!(
+                    retained.shreds,
+                    retained.blocks.iter().map(|block| block.shreds).sum::<u64>()
+                );
             }
         }
     }
@@ -333,7 +336,7 @@ mod tests {
     fn the_byte_limit_purges_the_oldest_blocks() {
         let ledger = ledger();
         let bytes = Some(625 * ledger.block_bytes(Slot::new(1)).expect("memory"));
-        let mut kept = Kept::new(
+        let mut retained = RetainedBlocks::new(
             Retention {
                 bytes,
                 ..Retention::default()
@@ -342,23 +345,23 @@ mod tests {
             Slot::new(699),
         )
         .expect("memory");
-        assert_eq!(kept.from().get(), 74);
-        kept.root(&[Slot::new(700)], &ledger).expect("memory");
-        assert_eq!(kept.from().get(), 75);
+        assert_eq!(retained.from().get(), 74);
+        retained.root(&[Slot::new(700)], &ledger).expect("memory");
+        assert_eq!(retained.from().get(), 75);
     }
 
     #[test]
     fn only_a_configured_limit_purges_blocks_and_is_reported() {
         let empty = Ledger::new(std::sync::Arc::new(sundog_ledger::MemoryStore::new()));
         let root = Slot::new(100_000_000);
-        let kept = |bounds| Kept::new(bounds, &empty, root).expect("memory");
+        let retained = |bounds| RetainedBlocks::new(bounds, &empty, root).expect("memory");
 
-        let roomy = kept(Retention {
+        let roomy = retained(Retention {
             bytes: Some(1 << 30),
             ..Retention::default()
         });
         assert_eq!((roomy.from(), roomy.reached()), (Slot::ZERO, None));
-        let aging = kept(Retention {
+        let aging = retained(Retention {
             slots: 600,
             ..Retention::default()
         });

@@ -23,5 +23,5 @@ mod writer;
 pub use extract::extract;
 pub use header::Build;
 pub use listing::{Listed, list};
-pub use player::{Ending, Played, play};
+pub use player::{Ending, PlaybackSummary, play};
 pub use writer::{Writer, recordings};

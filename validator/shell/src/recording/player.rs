@@ -6,7 +6,7 @@ use super::{
     reader::Reader,
     reads::{self, MemoizingStore},
 };
-use crate::run::threads::round::{Driven, Round};
+use crate::run::threads::round::{Round, WrappedNode};
 use anyhow::bail;
 use serde::Serialize;
 use std::{
@@ -38,7 +38,7 @@ pub enum Ending {
 
 /// How far a replay got.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Played {
+pub struct PlaybackSummary {
     /// The build that made the recording.
     pub build: Build,
     pub inputs: usize,
@@ -62,7 +62,7 @@ struct Player {
     jobs: u64,
     /// The results that the node has not received yet, by job number. There is one for each job in flight.
     results: BTreeMap<u64, Done>,
-    played: Played,
+    summary: PlaybackSummary,
     /// Whether another build made the recording.
     is_foreign: bool,
 }
@@ -78,16 +78,16 @@ fn replay_breakpoint(slot: Slot) {
 ///
 /// # Errors
 /// If the file is not a recording, or is damaged.
-pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
+pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyhow::Result<PlaybackSummary> {
     let mut reader = Reader::open(path)?;
     let mut player = Player {
         is_foreign: reader.build != *this_build,
         ..Player::default()
     };
-    player.played.build = reader.build.clone();
+    player.summary.build = reader.build.clone();
 
     let start = reader.read_start(|row| Ok(player.store.commit(&Batch { writes: vec![row] }, true)?))?;
-    let Some(start) = start else { return Ok(player.played) };
+    let Some(start) = start else { return Ok(player.summary) };
 
     let started = start.now.into();
     let mut boot = start.boot(Arc::new(MemoizingStore(Arc::<MemoryStore>::clone(&player.store))))?;
@@ -103,10 +103,10 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
 
     let signer = boot.signer();
     let (node, mut effects) = boot.start(signer, started)?;
-    player.played.root = node.slots().root();
-    player.verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
+    player.summary.root = node.bank_forks().root();
+    player.verifier = Verifier::default().with_cheat_authority(node.bank_forks().root_bank().cheat_authority());
 
-    let mut driven = Driven::new(node);
+    let mut wrapped = WrappedNode::new(node);
     let mut round = Round::default();
     let ending = loop {
         for effect in effects.drain(..) {
@@ -116,9 +116,9 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
         match record {
             Some(Record::Round { now, faults, inputs }) => {
                 let now = Now::from(now);
-                player.played.clock_slot = driven.node.clock_slot(now);
-                player.played.inputs += inputs.len();
-                if let Some(slot) = break_at.take_if(|slot| player.played.clock_slot >= *slot) {
+                player.summary.clock_slot = wrapped.node.clock_slot(now);
+                player.summary.inputs += inputs.len();
+                if let Some(slot) = break_at.take_if(|slot| player.summary.clock_slot >= *slot) {
                     replay_breakpoint(slot);
                 }
 
@@ -130,10 +130,10 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
                     break Ending::Differs;
                 };
                 round.now = now;
-                round.conduct = faults.map(Into::into);
+                round.node_faults = faults.map(Into::into);
                 round.inputs = inputs;
                 let outcome = reader.read()?;
-                if !player.step(&mut driven, &mut round, outcome, &mut effects) {
+                if !player.step(&mut wrapped, &mut round, outcome, &mut effects) {
                     break Ending::Differs;
                 }
             }
@@ -146,16 +146,22 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
         }
         record = reader.read()?;
     };
-    Ok(Played {
+    Ok(PlaybackSummary {
         ending,
-        ..player.played
+        ..player.summary
     })
 }
 
 impl Player {
     /// Takes the node through a round, and returns whether its effects match the recorded `outcome`.
-    fn step(&self, driven: &mut Driven, round: &mut Round, outcome: Option<Record>, effects: &mut Vec<Effect>) -> bool {
-        let step = || driven.step(round, effects);
+    fn step(
+        &self,
+        wrapped: &mut WrappedNode,
+        round: &mut Round,
+        outcome: Option<Record>,
+        effects: &mut Vec<Effect>,
+    ) -> bool {
+        let step = || wrapped.step(round, effects);
         let Some(Record::Outcome {
             reads,
             digest: expected,
@@ -183,14 +189,14 @@ impl Player {
             }
             Effect::Write { batch, .. } => self.store.commit(&batch, true)?,
             Effect::WriteTransactions(block) => self.store.commit(&transactions_batch(&block), true)?,
-            Effect::Event(event) => self.played.observe(&event),
+            Effect::Event(event) => self.summary.observe(&event),
             _ => {}
         }
         Ok(())
     }
 }
 
-impl Played {
+impl PlaybackSummary {
     fn observe(&mut self, event: &Event) {
         event.log();
         match event {

@@ -5,7 +5,7 @@ use super::{
     header::{self, Build},
     reads::{self, MemoizingStore},
 };
-use crate::run::threads::round::{Driven, Round};
+use crate::run::threads::round::{Round, WrappedNode};
 use anyhow::Context as _;
 use bincode::Options as _;
 use bytes::Bytes;
@@ -123,9 +123,9 @@ impl Writer {
     }
 
     /// Takes a node through a round, and records it. `effects` must be empty.
-    pub fn step(&mut self, driven: &mut Driven, round: &mut Round, effects: &mut Vec<Effect>) {
+    pub fn step(&mut self, wrapped: &mut WrappedNode, round: &mut Round, effects: &mut Vec<Effect>) {
         if self.file.is_none() {
-            return driven.step(round, effects);
+            return wrapped.step(round, effects);
         }
 
         for notice in &round.notices {
@@ -143,7 +143,7 @@ impl Writer {
         let inputs = round.inputs.iter().filter_map(inputs::Input::of).collect();
         self.write(&Record::Round {
             now: round.now.into(),
-            faults: round.conduct.clone().map(Into::into),
+            faults: round.node_faults.clone().map(Into::into),
             inputs,
         });
 
@@ -154,7 +154,7 @@ impl Writer {
         };
         round.inputs = round.inputs.drain(..).map(untag).collect();
 
-        let reads = reads::track(Vec::new(), || driven.step(round, effects));
+        let reads = reads::track(Vec::new(), || wrapped.step(round, effects));
         self.write(&Record::Outcome {
             reads,
             digest: digest(effects),

@@ -13,7 +13,7 @@ use std::{
 use sundog_faults::Flow;
 use sundog_net::{
     faults::Faults,
-    ip_echo::{self, Answer, EchoError, Ports, Unreached},
+    ip_echo::{self, EchoError, IpEchoResponse, Ports, UnreachablePort},
     sockets::Sockets,
 };
 use sundog_runtime::chain::Chain;
@@ -143,7 +143,7 @@ pub fn public_address(settings: &Settings, bind: IpAddr) -> Result<IpAddr, JoinE
     for _ in 0..PUBLIC_TRIES {
         for entrypoint in &entrypoints {
             match ip_echo::ask(*entrypoint, &[], &[]) {
-                Ok(answer) => return Ok(answer.public_ip),
+                Ok(response) => return Ok(response.public_ip),
                 Err(error) => why = error.to_string(),
             }
         }
@@ -204,10 +204,10 @@ fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Result<(
     Ok(())
 }
 
-fn named(unreached: &[Unreached]) -> String {
+fn named(unreached: &[UnreachablePort]) -> String {
     unreached
         .iter()
-        .map(Unreached::to_string)
+        .map(UnreachablePort::to_string)
         .collect::<Vec<_>>()
         .join(", ")
 }
@@ -272,8 +272,8 @@ async fn check_chain(
     faults: Faults,
 ) {
     let judged = loop {
-        let answer = ask_until_answered(entrypoint, &faults).await;
-        match judge(entrypoint, answer, chain) {
+        let response = ask_until_answered(entrypoint, &faults).await;
+        match judge(entrypoint, response, chain) {
             Err(error) if chain.restarting => {
                 tracing::warn!("{error}; it may not have been restarted yet, retrying");
                 tokio::time::sleep(ASK_RESTARTING).await;
@@ -296,9 +296,9 @@ async fn check_chain(
 }
 
 /// Whether an entrypoint is on our chain; `false` if it does not say.
-fn judge(entrypoint: SocketAddr, answer: Answer, chain: Chain) -> Result<bool, JoinError> {
+fn judge(entrypoint: SocketAddr, response: IpEchoResponse, chain: Chain) -> Result<bool, JoinError> {
     let ours = chain.shred_version;
-    match answer.shred_version.filter(|version| *version != 0) {
+    match response.shred_version.filter(|version| *version != 0) {
         None => Ok(false),
         Some(theirs) if theirs == ours => Ok(true),
         Some(theirs) => Err(JoinError::Entrypoint {
@@ -310,7 +310,7 @@ fn judge(entrypoint: SocketAddr, answer: Answer, chain: Chain) -> Result<bool, J
     }
 }
 
-async fn ask_until_answered(entrypoint: SocketAddr, faults: &Faults) -> Answer {
+async fn ask_until_answered(entrypoint: SocketAddr, faults: &Faults) -> IpEchoResponse {
     let mut wait = ASK_FIRST;
     loop {
         if faults.refuses_address(Flow::Gossip, entrypoint) {
@@ -319,7 +319,7 @@ async fn ask_until_answered(entrypoint: SocketAddr, faults: &Faults) -> Answer {
         }
         let asked = tokio::task::spawn_blocking(move || ip_echo::ask(entrypoint, &[], &[])).await;
         match asked {
-            Ok(Ok(answer)) => return answer,
+            Ok(Ok(response)) => return response,
             Ok(Err(error @ (EchoError::Http { .. } | EchoError::Foreign { .. }))) => tracing::warn!("{error}"),
             Ok(Err(error)) => tracing::debug!("{error}"),
             Err(_) => {}
@@ -385,7 +385,7 @@ mod tests {
         let told = |shred_version| {
             judge(
                 ([10, 0, 0, 1], 8_000).into(),
-                Answer {
+                IpEchoResponse {
                     public_ip: HERE,
                     shred_version,
                 },

@@ -20,7 +20,7 @@ use std::{
     time::Duration,
 };
 use sundog_ledger::Ledger;
-use sundog_node::rejoin::{carry_over, check_descent, stored_root};
+use sundog_node::rejoin::{check_descent, copy_local_records, stored_root};
 use sundog_runtime::GenesisConfig;
 use sundog_storage::{
     disk, files,
@@ -69,7 +69,7 @@ pub(super) fn from_archive(given: &Snapshot, ledger: &Path, genesis: &GenesisCon
                 why
             });
         }
-        carry_over(&old, new)?;
+        copy_local_records(&old, new)?;
 
         // The swap needs both ledgers closed.
         drop((old, store));
@@ -110,7 +110,7 @@ fn fetch(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[S
             (Round::Nothing, None) => bail!("no peer offers a recent state; check that they take snapshots"),
         }
     }
-    Ok(carry_over(&old, Arc::new(FjallStore::open(&staging)?))?)
+    Ok(copy_local_records(&old, Arc::new(FjallStore::open(&staging)?))?)
 }
 
 /// Makes an empty directory for the new ledger. Taking its lock marks it as one, so that it accepts working files.

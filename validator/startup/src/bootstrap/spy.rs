@@ -18,7 +18,7 @@ use std::{
     time::Duration,
 };
 use sundog_gossip::{
-    Contact, CrdsData, DropReason, Effect, Gossip, GossipConfig, Input, Trouble, config::ConfigError,
+    Contact, CrdsData, DropReason, Effect, Gossip, GossipConfig, HealthWarning, Input, config::ConfigError,
     ping::AddressSpace,
 };
 use sundog_net::ip_echo;
@@ -102,7 +102,7 @@ pub struct Spy {
     relays: bool,
     /// The entrypoints on other machines, and whether each advertises a loopback address.
     remote: BTreeMap<SocketAddr, bool>,
-    trouble: Option<Trouble>,
+    warning: Option<HealthWarning>,
     votes: BTreeMap<Pubkey, u64>,
     effects: Vec<Effect>,
 }
@@ -165,7 +165,7 @@ impl Spy {
             echoed: answer.is_some(),
             relays: true,
             remote: remote.map(|entrypoint| (*entrypoint, false)).collect(),
-            trouble: None,
+            warning: None,
             votes: BTreeMap::new(),
             effects: Vec::new(),
         })
@@ -238,8 +238,8 @@ impl Spy {
                 Effect::Vote { from, .. } if self.votes.len() < VOTERS_MAX || self.votes.contains_key(&from) => {
                     *self.votes.entry(from).or_default() += 1;
                 }
-                Effect::Trouble(Trouble::EntrypointsSilent { .. }) => {}
-                Effect::Trouble(trouble) => self.trouble = Some(trouble),
+                Effect::HealthWarning(HealthWarning::EntrypointsSilent { .. }) => {}
+                Effect::HealthWarning(warning) => self.warning = Some(warning),
                 _ => {}
             }
         }
@@ -292,8 +292,8 @@ impl Spy {
     }
 
     /// What keeps this machine apart from others, if known: its clock, or its chain.
-    pub const fn trouble(&self) -> Option<&Trouble> {
-        self.trouble.as_ref()
+    pub const fn warning(&self) -> Option<&HealthWarning> {
+        self.warning.as_ref()
     }
 
     /// Why an entrypoint is of no use to this machine although it responds.
@@ -321,8 +321,8 @@ impl Spy {
 
     /// What is known about why no node is seen, as a sentence for people.
     pub fn silence(&self) -> String {
-        if let Some(trouble) = &self.trouble {
-            return trouble.to_string();
+        if let Some(warning) = &self.warning {
+            return warning.to_string();
         }
         if let Some(why) = self
             .remote

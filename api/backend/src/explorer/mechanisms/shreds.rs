@@ -6,7 +6,7 @@ use sundog_ledger::{Ledger, LedgerError};
 use sundog_reports::queries::shreds::ShredKind;
 use sundog_turbine::{
     Sender,
-    window::timeline::{ArrivalPath, Timeline, TimelineError},
+    window::timeline::{ArrivalPath, ShredTimeline, ShredTimelineError},
 };
 use sundog_types::{Slot, shred::Kind};
 
@@ -88,7 +88,7 @@ pub enum ShredsError {
     Ledger(#[from] LedgerError),
     /// What is recorded does not decode.
     #[error("slot {slot}: cannot decode the shred arrival times in the ledger ({cause}); try another slot")]
-    Corrupt { slot: Slot, cause: TimelineError },
+    Corrupt { slot: Slot, cause: ShredTimelineError },
 }
 
 impl SlotShreds {
@@ -103,7 +103,7 @@ impl SlotShreds {
                 why: why_unrecorded(ledger, slot)?,
             });
         };
-        let timeline = Timeline::decode(&bytes).map_err(|cause| ShredsError::Corrupt { slot, cause })?;
+        let timeline = ShredTimeline::decode(&bytes).map_err(|cause| ShredsError::Corrupt { slot, cause })?;
         Ok(Self {
             two_versions: ledger.duplicate(slot)?.is_some(),
             ..Self::from(&timeline)
@@ -133,8 +133,8 @@ fn why_unrecorded(ledger: &Ledger, slot: Slot) -> Result<String, LedgerError> {
     })
 }
 
-impl From<&Timeline> for SlotShreds {
-    fn from(timeline: &Timeline) -> Self {
+impl From<&ShredTimeline> for SlotShreds {
+    fn from(timeline: &ShredTimeline) -> Self {
         let mut counts = BTreeMap::new();
         let arrival = |arrival: &sundog_turbine::window::timeline::Arrival| {
             let (how, layer, from) = split_source(&arrival.how);

@@ -143,8 +143,8 @@ pub(crate) fn run(args: &GossipArgs) -> anyhow::Result<()> {
         print(&seen, args.json);
         warn_of(&seen.silent);
     }
-    if let Some(trouble) = search.spy.trouble().filter(|_| !seen.nodes.is_empty()) {
-        let _ = writeln!(io::stderr().lock(), "note: {trouble}");
+    if let Some(warning) = search.spy.warning().filter(|_| !seen.nodes.is_empty()) {
+        let _ = writeln!(io::stderr().lock(), "note: {warning}");
     }
     search.check_found(&seen)
 }

@@ -8,7 +8,7 @@ use std::{
 use sundog_faults::hard_fork::StoppedNode;
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_localnet::Ledgers;
-use sundog_node::way_back;
+use sundog_node::prepare_rollback;
 use sundog_reports::queries::Numbering;
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_storage::{store::FjallStore, tower_file::TowerFile};
@@ -37,7 +37,7 @@ impl Ledgers for NodeLedgers {
     fn bank_hash(&self, ledger: &Path, forks: &HardForks, slot: Slot) -> anyhow::Result<Hash> {
         let store = open(ledger)?;
         let bank = Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(&store))))?;
-        Ok(way_back(Scheme::Bls, &Ledger::new(store), bank, forks, slot)?
+        Ok(prepare_rollback(Scheme::Bls, &Ledger::new(store), bank, forks, slot)?
             .bank
             .hash())
     }

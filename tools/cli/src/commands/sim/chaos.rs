@@ -64,7 +64,7 @@ impl ChaosArgs {
     /// The seeds of this shard.
     pub(super) fn own_seeds(&self) -> Option<Range<u64>> {
         let seeds = self.seeds.clone()?;
-        Some(self.shard.map_or(seeds.clone(), |shard| shard.of(&seeds)))
+        Some(self.shard.map_or(seeds.clone(), |shard| shard.seed_range(&seeds)))
     }
 
     /// The flags that decide what a seed plays, each followed by a space. Saved searches and shard reports are matched

@@ -173,7 +173,7 @@ pub(crate) fn run(args: &StressArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off");
     match &args.seeds {
         Some(all) => {
-            let own = args.shard.map_or(all.clone(), |shard| shard.of(all));
+            let own = args.shard.map_or(all.clone(), |shard| shard.seed_range(all));
             let command = args.command(&format!("--seeds {}..{}", all.start, all.end));
             shards::search(args.report.as_deref(), (command, args.shard), &own, || {
                 search(args, &own)

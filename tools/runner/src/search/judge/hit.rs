@@ -22,7 +22,7 @@ use sundog_gateway::{Commitment, Fact, effect::Effect, fault::Kind, journal::Eve
 const NO_TIMEOUT_SECONDS: u64 = 33;
 
 /// A call that a fault has reached, directly or through a transaction, paired with the same call in the calm run.
-pub(super) struct Hit<'a, 'b> {
+pub(super) struct FaultedCall<'a, 'b> {
     case: &'b Case<'a>,
     index: usize,
     call: &'b Call<'a>,
@@ -58,7 +58,7 @@ impl Statement {
     }
 }
 
-impl<'a, 'b> Hit<'a, 'b> {
+impl<'a, 'b> FaultedCall<'a, 'b> {
     /// Returns `None` if no fault has reached the call. `absent` stands for a call that the calm run did not make.
     pub(crate) fn of(case: &'b Case<'a>, index: usize, absent: &'b Call<'a>) -> Option<Self> {
         let Case { now, calm, .. } = case;
@@ -144,7 +144,7 @@ impl<'a, 'b> Hit<'a, 'b> {
 }
 
 /// How the call ended.
-impl Hit<'_, '_> {
+impl FaultedCall<'_, '_> {
     fn end(&self) -> CallEnd {
         if self.is_stuck() {
             CallEnd::Stuck
@@ -195,7 +195,7 @@ impl Hit<'_, '_> {
 }
 
 /// What really happened.
-impl<'a> Hit<'a, '_> {
+impl<'a> FaultedCall<'a, '_> {
     fn reality(&self, end: CallEnd) -> Reality<'a> {
         match end {
             CallEnd::Stuck if self.fault_kind() == Some(Kind::Hang) => Reality::NoResponse,
@@ -283,7 +283,7 @@ impl<'a> Hit<'a, '_> {
     fn saw_commitment(&self, wanted: &str, level: Commitment) -> bool {
         for (event, fact) in self.case.trial.record.facts() {
             if event.began < self.cause.began
-                && let Fact::Told {
+                && let Fact::SawLanded {
                     signature, commitment, ..
                 } = fact
                 && signature == wanted
@@ -345,7 +345,7 @@ impl<'a> Hit<'a, '_> {
 }
 
 /// What the call claimed.
-impl Hit<'_, '_> {
+impl FaultedCall<'_, '_> {
     /// A result is read closely only where `reality` may contradict it.
     fn statement(&self, end: CallEnd, reality: Reality<'_>) -> Statement {
         match (end, reality) {
@@ -539,7 +539,7 @@ impl Hit<'_, '_> {
 }
 
 /// What the report adds to a verdict.
-impl Hit<'_, '_> {
+impl FaultedCall<'_, '_> {
     /// Returns `None` if the usual fix for the fault applies.
     fn fix(&self, verdict: Verdict) -> Option<&'static str> {
         match (verdict, self.fault_kind()?) {

@@ -11,7 +11,7 @@ mod table;
 
 use super::{
     activity::TestActivity,
-    calls::{Call, Tally},
+    calls::{Call, EffectCounts},
     claim::{self, Change},
 };
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
     trial::Trial,
     warnings::{short, wasted_tip},
 };
-use hit::Hit;
+use hit::FaultedCall;
 use sundog_gateway::{
     effect::Effect,
     fault::Kind,
@@ -81,7 +81,7 @@ pub(crate) fn judge<'a>(calm: &'a Trial, trial: &'a Trial, id: &str) -> Option<J
 
     // Verdicts are ordered worst first.
     let absent = Call::default();
-    let hits = (0..case.now.calls.len()).filter_map(|call| Hit::of(&case, call, &absent));
+    let hits = (0..case.now.calls.len()).filter_map(|call| FaultedCall::of(&case, call, &absent));
     let judgments = hits.filter_map(|hit| hit.judge()).chain(case.wasted_tip());
     judgments
         .min_by_key(|judgment| judgment.verdict)
@@ -102,21 +102,21 @@ impl<'a> Case<'a> {
         // A test ends at its first failed assertion, so it is compared only with as many calls as it made.
         let sends = |call: &&Call<'_>| call.last_send().is_some();
         let made = self.now.calls.iter().filter(sends).count();
-        let calm = Tally::by_name(self.calm.calls.iter().filter(sends).take(made));
+        let calm = EffectCounts::by_name(self.calm.calls.iter().filter(sends).take(made));
 
-        for (name, tally) in Tally::by_name(&self.now.calls) {
+        for (name, counts) in EffectCounts::by_name(&self.now.calls) {
             // A token account can be created only once, however often that is asked for.
             if name == Effect::TOKEN_ACCOUNT_CREATION {
                 continue;
             }
             let calm_count = calm.get(name).map_or(0, |calm| calm.count);
             let calm_repeats = calm.get(name).map_or(0, |calm| calm.repeats.len());
-            if tally.count <= calm_count || tally.repeats.len() <= calm_repeats {
+            if counts.count <= calm_count || counts.repeats.len() <= calm_repeats {
                 continue;
             }
 
-            let faulted_pair = tally.repeats.iter().find(|[first, _]| first.fault.is_some());
-            let pair = faulted_pair.or(tally.repeats.last())?;
+            let faulted_pair = counts.repeats.iter().find(|[first, _]| first.fault.is_some());
+            let pair = faulted_pair.or(counts.repeats.last())?;
             let [first, second] = pair.map(|send| describe_landing(&self.trial.record, send));
             let detail = format!("the same {name} was made twice: {first}, and {second}");
             return Some(Judgment::new(Verdict::PaidTwice, pair[0], detail));
@@ -191,7 +191,7 @@ impl<'a> Case<'a> {
     /// An effect that a call had in the calm run, and that neither it nor another call has had now.
     fn missing_effect(&self, call: usize) -> Option<&'static str> {
         let lacks = |name: &str, calls: &[Call<'_>], calm: &[Call<'_>]| {
-            let count = |calls: &[Call<'_>]| Tally::by_name(calls).get(name).map_or(0, |tally| tally.count);
+            let count = |calls: &[Call<'_>]| EffectCounts::by_name(calls).get(name).map_or(0, |counts| counts.count);
             count(calls) < count(calm)
         };
         let now = &self.now.calls[call];
@@ -201,7 +201,7 @@ impl<'a> Case<'a> {
             .iter()
             .any(|event| fault_kind(event) == Some(Kind::FrontRun));
 
-        Tally::by_name([calm]).into_keys().find(|name| {
+        EffectCounts::by_name([calm]).into_keys().find(|name| {
             let is_done_by_third_party =
                 was_front_run && [Effect::CREATION, Effect::TOKEN_ACCOUNT_CREATION].contains(name);
             let is_missing_here = lacks(name, std::slice::from_ref(now), std::slice::from_ref(calm));

@@ -3,7 +3,7 @@
 use super::{judge, second_calm};
 use crate::{
     report::findings::Verdict::{self, *},
-    samples::{sent, told},
+    samples::{saw_landed, sent},
     trial::Trial,
 };
 use proptest::prelude::*;
@@ -64,7 +64,7 @@ impl Payment {
             };
             let mut poll = send.clone();
             poll.method = "getSignatureStatuses".to_owned();
-            poll.facts = vec![told(&signature, slot, Commitment::Confirmed)];
+            poll.facts = vec![saw_landed(&signature, slot, Commitment::Confirmed)];
             poll.began.micros = slot + 1;
 
             let trigger = Trigger {

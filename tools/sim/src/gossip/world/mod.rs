@@ -253,7 +253,7 @@ impl Play for GossipWorld {
                     self.deliver(Port::Gossip.address(node), to, Arc::clone(&sent[same]));
                 }
                 Effect::Vote { transaction, .. } => self.note_arrival(node, &transaction),
-                Effect::AnotherInstance { .. } => {
+                Effect::DuplicateInstance { .. } => {
                     self.hosts[node].superseded = Some(self.engine.now());
                     self.hosts[node].gossip = None;
                 }

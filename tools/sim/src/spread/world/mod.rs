@@ -218,7 +218,7 @@ impl SpreadWorld {
     /// Makes the leader of the set's slot send it down the trees.
     pub fn publish(&mut self, set: FecSet) {
         let leader = self.leader(set.data[0].slot());
-        self.input(leader, Input::Own { set });
+        self.input(leader, Input::Broadcast { set });
     }
 
     /// Sends datagrams from a node directly to the TVU of each receiver, bypassing the trees.

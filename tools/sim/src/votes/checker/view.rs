@@ -70,9 +70,9 @@ impl Checker {
                 view.landed[other] = self.tree.find(key);
             }
         }
-        view.confirmed = node.newest_chosen().and_then(|slot| {
+        view.confirmed = node.latest_duplicate_confirmed_slot().and_then(|slot| {
             // Without the block id, the node cannot trace which ancestors to replace.
-            let (hash, block_id) = node.chosen_version(slot)?;
+            let (hash, block_id) = node.duplicate_confirmed_version(slot)?;
             block_id.and(self.tree.find((slot, hash)))
         });
         let proven = node.decision().filter(|decision| decision.switch == Switch::Proven);

@@ -47,7 +47,7 @@ pub(super) fn check_saved_votes(checker: &mut Checker, index: usize, node: &Node
 
 /// The block that a host has replayed in this slot, as votes identify it.
 fn block_at(host: &Host, slot: Slot) -> Option<BlockRef> {
-    let frozen = host.node.as_ref()?.slots().get(slot)?;
+    let frozen = host.node.as_ref()?.bank_forks().get(slot)?;
     Some(BlockRef {
         slot,
         id: frozen.bank.block_id().unwrap_or_default(),

@@ -124,8 +124,13 @@ impl Checkers {
 
         // A coordinated restart voids earlier votes, and its hard fork gives the root a new bank hash.
         if host.restart != RestartOrder::default() {
-            let root = node.slots().root();
-            let hash = node.slots().get(root).expect("the root is in the tree").bank.hash();
+            let root = node.bank_forks().root();
+            let hash = node
+                .bank_forks()
+                .get(root)
+                .expect("the root is in the tree")
+                .bank
+                .hash();
             host.observed.blocks.insert(root, hash);
 
             self.tower.restarted();

@@ -108,7 +108,7 @@ fn is_on_own_dead_fork(checker: &Checker, host: &Host, vote: Option<BlockId>) ->
 
 /// Checks that the same block id gives the same bank hash on every node. The id may not be known yet.
 fn check_bank_hash(checker: &mut Checker, index: usize, host: &Host, (slot, hash): BlockKey) -> Result<(), Violation> {
-    let frozen = host.node.as_ref().and_then(|node| node.slots().get(slot));
+    let frozen = host.node.as_ref().and_then(|node| node.bank_forks().get(slot));
     let block_id = frozen
         .filter(|frozen| frozen.bank.hash() == hash)
         .and_then(|frozen| frozen.block_id);

@@ -27,19 +27,19 @@ pub struct HostFaults {
 impl HostFaults {
     /// Records the slot whose block the saboteur is tampering with. Returns it the first time only.
     pub(crate) fn record_byzantine_slot(&mut self) -> Option<Slot> {
-        let slot = self.saboteur.lied_in()?;
+        let slot = self.saboteur.tampered_slot()?;
         self.byzantine_slots.insert(slot).then_some(slot)
     }
 
     pub(crate) fn makes_invalid_blocks(&self) -> bool {
         // Bad coding shreds leave the block itself valid.
         let invalidates = |fault: &Fault| matches!(fault, Fault::Spoil { how } if *how != Flaw::Erasure);
-        self.saboteur.conduct().faults.iter().any(invalidates)
+        self.saboteur.node_faults().faults.iter().any(invalidates)
     }
 
     pub(crate) fn is_flooding(&self) -> bool {
         self.saboteur
-            .conduct()
+            .node_faults()
             .faults
             .iter()
             .any(|fault| matches!(fault, Fault::Flood { .. }))

@@ -122,7 +122,7 @@ impl Host {
                     .hashing
                     .start(*since, clock.poh_time(clock.read(now)), self.cpu.hash_time());
             }
-            RecorderInput::Pace(pace) => self.process.hashing.set_pace(*pace),
+            RecorderInput::SetConfig(pace) => self.process.hashing.set_pace(*pace),
             RecorderInput::Sleep | RecorderInput::Record { .. } | RecorderInput::Finish { .. } => {}
         }
         let Some(recorder) = &mut self.recorder else {
@@ -171,7 +171,7 @@ impl Host {
         let Some(id) = id else { return WriteOutcome::Buffered };
         let delay = self
             .disk
-            .draw_flush_time(now, self.faults.saboteur.conduct().disk_delay(), rng);
+            .draw_flush_time(now, self.faults.saboteur.node_faults().disk_delay(), rng);
         let event = tower.map_or(Event::Input(Input::Durable { id }), |bytes| Event::TowerSaved {
             id,
             bytes,

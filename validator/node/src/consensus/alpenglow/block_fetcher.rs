@@ -224,7 +224,7 @@ impl BlockFetcher {
     }
 
     /// Dumps a block and its descendants for another version. Returns false if the slot is final.
-    pub(super) fn vacate(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) -> bool {
+    pub(super) fn dump_for_replacement(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) -> bool {
         if slot <= chain.root {
             out.counters().lost_too_late += 1;
             return false;
@@ -245,7 +245,7 @@ impl BlockFetcher {
         for slot in subtree {
             self.store_as_alternate(slot, chain, out);
             out.replay(Replay::Dump(slot));
-            out.produce(Produce::Disown(slot));
+            out.produce(Produce::LeaveToReplay(slot));
             out.turbine(Turbine::Choose {
                 slot,
                 block_id: None,
@@ -333,7 +333,7 @@ impl BlockFetcher {
             .into_iter()
             .filter_map(|bytes| Shred::raw(bytes).parse().ok()?.trust_own_ledger().ok())
             .collect();
-        if !shreds.is_empty() && self.vacate(slot, chain, out) {
+        if !shreds.is_empty() && self.dump_for_replacement(slot, chain, out) {
             out.turbine(Turbine::Synced {
                 from: chain.config.identity,
                 shreds,

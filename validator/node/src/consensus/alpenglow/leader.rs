@@ -40,7 +40,7 @@ pub(super) struct Leader {
 impl Leader {
     /// Takes the current window if it is ours and has a ready parent.
     pub(super) fn plan_window(&mut self, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
-        let first = chain.clock.origin().slot;
+        let first = chain.clock.anchor().slot;
         if first <= self.planned {
             return;
         }
@@ -53,7 +53,7 @@ impl Leader {
         if chain.is_leader(first) && Some(first) > chain.producer.last_led() && !chain.forks.is_nearly_full() {
             self.window = Some(Window {
                 first,
-                since: chain.clock.origin().at,
+                since: chain.clock.anchor().at,
                 handover: self.handover(chain.clock),
                 next: first,
             });
@@ -68,7 +68,7 @@ impl Leader {
     /// How early the blocks of a window that begins now must end. While the parent's votes were on their way to us, others
     /// may have counted them, and started the timeouts for our slots.
     fn handover(&self, clock: &SlotClock) -> Duration {
-        let window = clock.origin();
+        let window = clock.anchor();
         let waited = match self.frozen {
             Some((parent, frozen_at)) if parent.next() == window.slot => window.at.since(frozen_at),
             _ => Duration::ZERO,

@@ -12,7 +12,7 @@ mod transport;
 pub(crate) use sundog_votor::Votor;
 
 use super::{
-    chain_view::{ChainView, Origin},
+    chain_view::{ChainView, ConsensusInit},
     cluster_votes::{ClusterVotes, Lag},
     ports::{self, Effect, LeaderStep, Out},
     report::Report,
@@ -61,10 +61,10 @@ pub(crate) struct Alpenglow {
 
 impl Alpenglow {
     /// Restores Votor from the vote history. Also returns the slot of its last vote.
-    pub(crate) fn restore(origin: &Origin<'_>) -> Result<(Self, Option<Slot>), HistoryError> {
-        let (votor, startup) = start::restore(origin)?;
+    pub(crate) fn restore(init: &ConsensusInit<'_>) -> Result<(Self, Option<Slot>), HistoryError> {
+        let (votor, startup) = start::restore(init)?;
         let last_vote = votor.history().votes().next_back().map(|vote| vote.slot());
-        let voters = origin.config.voter.iter().flat_map(|voter| &voter.keys);
+        let voters = init.config.voter.iter().flat_map(|voter| &voter.keys);
         let this = Self {
             votor,
             keys: voters.map(|key| Arc::new(Keypair::derive(&**key))).collect(),
@@ -73,8 +73,8 @@ impl Alpenglow {
             blocks: BlockFetcher::new(),
             leader: Leader::default(),
             votes: ClusterVotes::default(),
-            tip: origin.root.slot(),
-            finalized_at: origin.config.started,
+            tip: init.root.slot(),
+            finalized_at: init.config.started,
         };
         Ok((this, last_vote))
     }
@@ -98,7 +98,7 @@ impl Alpenglow {
             Input::Frozen(frozen) => self.frozen(&frozen.bank, chain, out),
             Input::Dead(_) => self.blocks.wake(now),
             Input::Offered { from, slot, shreds } => {
-                let is_vacant = self.blocks.vacate(slot, chain, out);
+                let is_vacant = self.blocks.dump_for_replacement(slot, chain, out);
                 if is_vacant {
                     out.turbine(sundog_turbine::Input::Synced { from, shreds });
                 }
@@ -171,7 +171,7 @@ impl Alpenglow {
 
     pub(super) fn poll_leader(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<LeaderStep> {
         let slot = self.votor.current();
-        if slot != chain.clock.origin().slot {
+        if slot != chain.clock.anchor().slot {
             self.votor.postpone(backoff(slot, self.votor.finalized().slot, chain));
             return Some(LeaderStep::Enter {
                 slot,
@@ -214,7 +214,7 @@ impl Alpenglow {
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
         self.votor.check_invariants();
         assert!(
-            chain.clock.origin().slot <= self.votor.current(),
+            chain.clock.anchor().slot <= self.votor.current(),
             "the clock is ahead of the certificates"
         );
     }

@@ -1,6 +1,6 @@
 //! Alpenglow's state as RPC clients see it.
 
-use crate::replay::slots::Slots;
+use crate::replay::slots::BankForks;
 use sundog_cheats::Timeline;
 use sundog_runtime::Bank;
 use sundog_types::{
@@ -25,7 +25,7 @@ pub(crate) struct AlpenglowReport {
 }
 
 impl AlpenglowReport {
-    pub(super) fn new(votor: &Votor, forks: &Slots) -> Self {
+    pub(super) fn new(votor: &Votor, forks: &BankForks) -> Self {
         let mut newest = forks
             .iter()
             .rev()

@@ -4,7 +4,7 @@ pub(crate) use sundog_votor::{History, HistoryError};
 
 use crate::{
     config::Config,
-    consensus::chain_view::{ChainView, Origin},
+    consensus::chain_view::{ChainView, ConsensusInit},
 };
 use std::time::Duration;
 use sundog_runtime::Bank;
@@ -30,28 +30,24 @@ pub(super) struct Startup {
     pub(super) has_history: bool,
 }
 
-pub(super) fn restore(origin: &Origin<'_>) -> Result<(Votor, Startup), HistoryError> {
+pub(super) fn restore(init: &ConsensusInit<'_>) -> Result<(Votor, Startup), HistoryError> {
     let Config {
         identity,
         first_slot,
         started,
         ..
-    } = *origin.config;
-    let history = match origin.saved {
-        Some(bytes) if !origin.are_votes_void => History::decode(bytes, &identity)?,
+    } = *init.config;
+    let history = match init.saved {
+        Some(bytes) if !init.are_votes_void => History::decode(bytes, &identity)?,
         _ => History::default(),
     };
     let last_saved = history.last_slot();
 
-    let slot = origin.root.slot();
-    let id = if slot == first_slot {
-        None
-    } else {
-        origin.root.block_id()
-    };
+    let slot = init.root.slot();
+    let id = if slot == first_slot { None } else { init.root.block_id() };
     let config = sundog_votor::Config {
         identity,
-        scheme: origin.config.signer.scheme(),
+        scheme: init.config.signer.scheme(),
         first_slot,
     };
     let root = BlockRef {
@@ -62,12 +58,12 @@ pub(super) fn restore(origin: &Origin<'_>) -> Result<(Votor, Startup), HistoryEr
 
     let startup = Startup {
         restored,
-        pending_hard_fork: origin.restarts.forks.last().filter(|hard_fork| *hard_fork > slot),
+        pending_hard_fork: init.restarts.forks.last().filter(|hard_fork| *hard_fork > slot),
         is_voting: false,
-        is_history_unverified: origin.config.voter.is_some() && !origin.are_votes_void && !origin.may_vote_without,
+        is_history_unverified: init.config.voter.is_some() && !init.are_votes_void && !init.may_vote_without,
         abstains_through: None,
         last_saved,
-        has_history: origin.saved.is_some() || origin.are_votes_void || origin.may_vote_without,
+        has_history: init.saved.is_some() || init.are_votes_void || init.may_vote_without,
     };
     Ok((votor, startup))
 }

@@ -2,7 +2,7 @@
 
 mod alpenglow;
 
-use super::{chain_view::Origin, ports::Effect, *};
+use super::{chain_view::ConsensusInit, ports::Effect, *};
 use crate::{
     Counters, Job,
     fixture::{Fixture, boot, empty_block},
@@ -34,7 +34,7 @@ struct Harness {
 impl Harness {
     fn new(mut fixture: Fixture) -> Self {
         let root = std::sync::Arc::clone(fixture.forks.root_bank());
-        let origin = Origin {
+        let init = ConsensusInit {
             config: &fixture.config,
             root: &root,
             restarts: &Default::default(),
@@ -45,7 +45,7 @@ impl Harness {
         };
         let (consensus, _) = fixture
             .boot
-            .consensus(&origin, &fixture.ledger)
+            .consensus(&init, &fixture.ledger)
             .expect("there is nothing to restore");
         fixture.clock = consensus.first_clock(root.slot(), fixture.now, fixture.clock.slot_time());
         let mut harness = Self {
@@ -78,7 +78,7 @@ impl Harness {
                 }
                 LeaderStep::Enter { slot, limit } => {
                     clock.start_at(
-                        crate::slot_clock::lap::Origin { slot, at: *now },
+                        crate::slot_clock::lap::ClockAnchor { slot, at: *now },
                         limit,
                         clock.slot_time(),
                     );
@@ -275,7 +275,7 @@ fn account_problem_of(fixture: Fixture) -> String {
     obstacles
         .iter()
         .filter(|item| item.cause == Cause::VoteAccount)
-        .map(|item| item.hold().text)
+        .map(|item| item.diagnosis().text)
         .collect()
 }
 

@@ -43,8 +43,10 @@ impl SlotStates for LocalState<'_> {
 
     fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
         match (self.chain.leaders.leader(slot), self.chain.last_merkle_root(slot)) {
-            (Some(leader), Some(stored_id)) => self.tower.chosen_version_of_stored(slot, &leader, stored_id),
-            _ => self.tower.chosen_version(slot),
+            (Some(leader), Some(stored_id)) => self
+                .tower
+                .duplicate_confirmed_version_of_stored(slot, &leader, stored_id),
+            _ => self.tower.duplicate_confirmed_version(slot),
         }
     }
 
@@ -53,7 +55,7 @@ impl SlotStates for LocalState<'_> {
     }
 
     fn latest_confirmed_descendant(&self, slot: Slot) -> Option<Slot> {
-        self.tower.newest_chosen_on(slot)
+        self.tower.latest_duplicate_confirmed_descendant(slot)
     }
 
     fn our_block(&self, slot: Slot) -> OurBlock {
@@ -173,7 +175,7 @@ impl DuplicateBlocks {
             .chain(chain.turbine.mixed_from(chain.root.next()))
             .collect_set();
         if let Some(slot) = self.versions.next_ancestor_request(chain.now, stuck) {
-            out.turbine(Turbine::AskAncestors(slot));
+            out.turbine(Turbine::RequestAncestorHashes(slot));
         }
 
         self.store_duplicate_confirmed(state, out);
@@ -183,12 +185,14 @@ impl DuplicateBlocks {
     /// Records the first unconfirmed frozen block that has votes for a rival version.
     fn record_first_dispute(&mut self, state: &LocalState<'_>) {
         let LocalState { tower, chain } = state;
-        let is_disputed = |slot: Slot| slot > chain.confirmed && tower.rival_votes(slot).next().is_some();
+        let is_disputed = |slot: Slot| slot > chain.confirmed && tower.conflicting_block_ids(slot).next().is_some();
         let Some((slot, ours)) = chain.forks.iter().find(|(slot, _)| is_disputed(*slot)) else {
             return;
         };
 
-        let is_same_block = tower.rival_votes(slot).any(|block_id| Some(block_id) == ours.block_id);
+        let is_same_block = tower
+            .conflicting_block_ids(slot)
+            .any(|block_id| Some(block_id) == ours.block_id);
         let dispute = if is_same_block {
             Dispute::OtherBankHash
         } else {

@@ -1,7 +1,7 @@
 //! Finds our next leader slot on the slot clock, and when it begins.
 
 use super::leader_rules::grace_half_slots;
-use crate::{consensus::chain_view::ChainView, slot_clock::lap::Origin};
+use crate::{consensus::chain_view::ChainView, slot_clock::lap::ClockAnchor};
 use std::time::Duration;
 use sundog_types::{Now, Slot};
 
@@ -65,7 +65,7 @@ impl Plan {
         self.start = self.start.after(delay);
     }
 
-    fn in_lap(lap: Origin, from: Slot, parent: Parent, chain: &ChainView<'_>) -> Option<Self> {
+    fn in_lap(lap: ClockAnchor, from: Slot, parent: Parent, chain: &ChainView<'_>) -> Option<Self> {
         let slot_time = chain.clock.slot_time();
         let last_led = chain.producer.last_led().unwrap_or_default();
         let first = next_free_slot(parent.slot.max(last_led).next(), chain)?;
@@ -91,7 +91,7 @@ impl Plan {
 
         let begins = |slot| lap.at.after(slot_time.saturating_mul(missing(slot)));
         let grace_ends = begins(first).after(slot_time * halves / 2);
-        let head_start = chain.clock.pace().head_start(missing(slot));
+        let head_start = chain.clock.timing().head_start(missing(slot));
         Some(Self {
             slot,
             lap: lap.at,

@@ -17,7 +17,7 @@ mod voting;
 pub(crate) use sundog_tower::Consensus as Tower;
 
 use super::{
-    chain_view::{ChainView, Origin},
+    chain_view::{ChainView, ConsensusInit},
     cluster_progress::reached_by_others,
     cluster_votes::{ClusterVotes, Lag},
     ports::{self, Effect, LeaderStep, Out},
@@ -59,16 +59,16 @@ pub(crate) struct TowerBft {
 
 impl TowerBft {
     /// Restores the tower. Also returns the slot of its last vote.
-    pub(crate) fn restore(origin: &Origin<'_>) -> Result<(Self, Option<Slot>), SavedError> {
-        let restored = start::restore(origin)?;
+    pub(crate) fn restore(init: &ConsensusInit<'_>) -> Result<(Self, Option<Slot>), SavedError> {
+        let restored = start::restore(init)?;
         let this = Self {
             tower: restored.tower,
-            leader: Leader::new(origin.root.slot()),
+            leader: Leader::new(init.root.slot()),
             reserve: Reserve::new(),
             observed: ObservedVotes::default(),
             voting: Voting::default(),
             duplicates: DuplicateBlocks::new(),
-            first_vote: FirstVote::after(origin.root.slot()),
+            first_vote: FirstVote::after(init.root.slot()),
             is_listening: restored.is_listening,
         };
         Ok((this, restored.last_vote))
@@ -106,7 +106,7 @@ impl TowerBft {
             Input::ClusterOnline => self.leader.build_on(chain.forks.root()),
             Input::ScheduleExtended => self.observed.schedule_extended(chain, out),
             Input::Stored(slot) => self.first_vote.was_stored(slot),
-            Input::LedgerReplayed => self.feed(TowerInput::Reexecuted, chain, out),
+            Input::LedgerReplayed => self.feed(TowerInput::LedgerReplayed, chain, out),
 
             Input::GossipVote(from, transaction) => {
                 observed_votes::verify_if_relevant(from, transaction, &self.tower, chain, out);
@@ -146,7 +146,7 @@ impl TowerBft {
 
     pub(super) fn poll_leader(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<LeaderStep> {
         loop {
-            let is_saving_slots = |tip| self.reserve.holds(tip, &self.observed.cluster, chain);
+            let is_saving_slots = |tip| self.reserve.should_wait(tip, &self.observed.cluster, chain);
             let slot = match self.leader.poll(chain, is_saving_slots)? {
                 Next::Step(step) => return Some(step),
                 Next::Due(slot) => slot,
@@ -276,7 +276,7 @@ impl TowerBft {
                     }
                 }
                 TowerEffect::Finalized { slot } => out.push(Effect::Finalized(slot)),
-                TowerEffect::OtherVersion { slot, hash } => {
+                TowerEffect::DumpThenRepair { slot, hash } => {
                     let state = LocalState::new(&self.tower, chain);
                     self.duplicates.other_version(slot, hash, &state, out);
                 }
@@ -347,19 +347,19 @@ impl TowerBft {
 
     fn dumped(&mut self, dumped: Dumped, chain: &ChainView<'_>, out: &mut Out) {
         for slot in dumped.dead_orphans {
-            self.feed(TowerInput::Forgotten { slot, proven: false }, chain, out);
+            self.feed(TowerInput::Dumped { slot, proven: false }, chain, out);
         }
-        let forgotten = TowerInput::Forgotten {
+        let dumped_input = TowerInput::Dumped {
             slot: dumped.slot,
             proven: dumped.is_proven,
         };
-        self.feed(forgotten, chain, out);
+        self.feed(dumped_input, chain, out);
         self.leader.replan();
     }
 
     /// Whether this node leads no slot for now, so that the leader schedule lasts until the cluster is back.
     fn is_saving_slots(&self, chain: &ChainView<'_>) -> bool {
-        !chain.producer.is_busy() && self.reserve.holds(self.tip(chain), self.votes(), chain)
+        !chain.producer.is_busy() && self.reserve.should_wait(self.tip(chain), self.votes(), chain)
     }
 
     /// Why we cannot lead `slot`, worded to follow "this node".
@@ -374,12 +374,12 @@ impl TowerBft {
         }
 
         let obstacle = self.leader_obstacle(slot, chain, &Timeline::default())?;
-        Some(obstacle.hold().to_string())
+        Some(obstacle.diagnosis().to_string())
     }
 
     fn report_unpropagated(&self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
         let parent = self.tip(chain);
-        if let Some(last) = self.tower.newest_own(parent)
+        if let Some(last) = self.tower.latest_leader_slot(parent)
             && !self.tower.may_build(parent, slot)
         {
             out.counters().unpropagated += 1;
@@ -420,7 +420,7 @@ impl TowerBft {
             let mut shreds = chain.ledger.data_shreds(slot).unwrap_or_default();
             shreds.truncate(RESENT_SHREDS_MAX);
             out.counters().spread_again += 1;
-            out.turbine(sundog_turbine::Input::OwnAgain { shreds });
+            out.turbine(sundog_turbine::Input::Rebroadcast { shreds });
         }
 
         let state = LocalState::new(&self.tower, chain);
@@ -429,7 +429,11 @@ impl TowerBft {
 
         // The newest votes may all be for blocks that are not duplicate-confirmed, and no trace begins at those.
         let mut voted = self.observed.wanted(chain).into_iter().collect_set();
-        voted.extend(self.tower.newest_chosen().filter(|slot| chain.forks.lacks(*slot)));
+        voted.extend(
+            self.tower
+                .latest_duplicate_confirmed_slot()
+                .filter(|slot| chain.forks.lacks(*slot)),
+        );
         self.duplicates.trace(&voted, &state, out);
 
         // Only a supermajority without our stake finalizes blocks without us. Any less needs our votes, and our blocks to

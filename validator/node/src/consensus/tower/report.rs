@@ -2,7 +2,7 @@
 
 pub(crate) use sundog_tower::Divergence;
 
-use crate::{consensus::obstacle::Obstacle, replay::slots::Slots};
+use crate::{consensus::obstacle::Obstacle, replay::slots::BankForks};
 use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_reports::telemetry::Cause;
@@ -30,7 +30,12 @@ pub(crate) struct TowerReport {
 }
 
 impl TowerReport {
-    pub(super) fn new(tower: &Consensus, abstained: Option<(Slot, Abstain)>, forks: &Slots, confirmed: Slot) -> Self {
+    pub(super) fn new(
+        tower: &Consensus,
+        abstained: Option<(Slot, Abstain)>,
+        forks: &BankForks,
+        confirmed: Slot,
+    ) -> Self {
         let choice = tower.fork_choice().clone();
         let heaviest = forks
             .get(choice.best_overall().0)

@@ -41,7 +41,7 @@ impl Reserve {
     }
 
     /// Whether no block may be built on `tip` until more of the cluster has caught up.
-    pub(super) fn holds(&self, tip: Slot, votes: &ClusterVotes, chain: &ChainView<'_>) -> bool {
+    pub(super) fn should_wait(&self, tip: Slot, votes: &ClusterVotes, chain: &ChainView<'_>) -> bool {
         let fork = std::iter::successors(chain.forks.get(tip), |block| chain.forks.get(block.bank.parent_slot()));
         let is_unconfirmed_in_reserve =
             |slot: Slot| slot > chain.confirmed.max(chain.root) && chain.depth_in_reserve(slot).is_some();
@@ -101,7 +101,7 @@ fn stake_locked_out(tip: Slot, rival: Slot, chain: &ChainView<'_>) -> u128 {
         let excludes_rival = |&(slot, confirmations): &(u64, u32)| {
             let slot = Slot::new(slot);
             let is_off_rival = slot > chain.root && chain.forks.ancestor_not_above(rival, slot) != Some(slot);
-            is_off_rival && Lockout { slot, confirmations }.binds_at(rival)
+            is_off_rival && Lockout { slot, confirmations }.is_locked_out_at(rival)
         };
         if account.lockouts.iter().any(excludes_rival) {
             locked_out += u128::from(stakes.of_vote_account(&account.pubkey));

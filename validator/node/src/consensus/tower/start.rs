@@ -3,7 +3,7 @@
 pub(crate) use sundog_tower::SavedError;
 
 use crate::consensus::{
-    chain_view::{ChainView, Origin},
+    chain_view::{ChainView, ConsensusInit},
     cluster_votes::ClusterVotes,
 };
 use std::{sync::Arc, time::Duration};
@@ -31,7 +31,7 @@ pub(crate) fn saved_votes(saved: &[u8], identity: &Pubkey) -> Option<Vec<Slot>> 
 }
 
 /// The tower file of `owner`, signed by another identity. `None` if it is not that owner's tower.
-pub(crate) fn sign_again(saved: &[u8], owner: &Pubkey, signer: &dyn Sign) -> Option<Vec<u8>> {
+pub(crate) fn sign_tower_as(saved: &[u8], owner: &Pubkey, signer: &dyn Sign) -> Option<Vec<u8>> {
     Some(SavedTower::decode(saved, owner).ok()?.encode(signer))
 }
 
@@ -41,29 +41,29 @@ pub(super) struct Restored {
     pub(super) is_listening: bool,
 }
 
-pub(super) fn restore(origin: &Origin<'_>) -> Result<Restored, SavedError> {
-    let config = origin.config;
+pub(super) fn restore(init: &ConsensusInit<'_>) -> Result<Restored, SavedError> {
+    let config = init.config;
     let mut start = Start {
-        permitted: origin.may_vote_without,
-        reexecute: origin.is_replaying_ledger,
+        permitted: init.may_vote_without,
+        reexecute: init.is_replaying_ledger,
         ..Start::default()
     };
 
-    let decoded = origin
+    let decoded = init
         .saved
         .map(|bytes| SavedTower::decode(bytes, &config.identity))
         .transpose();
-    let saved = if origin.are_votes_void {
+    let saved = if init.are_votes_void {
         // Void votes lock nothing out, so an unreadable file is no error here.
         let last_void = decoded.ok().flatten().and_then(|tower| tower.lockouts.last_voted());
-        start.known_to = last_void.max(Some(origin.root.slot()));
+        start.known_to = last_void.max(Some(init.root.slot()));
         None
     } else {
-        start.listen = origin.saved.is_none() && config.voter.is_some();
+        start.listen = init.saved.is_none() && config.voter.is_some();
         decoded?
     };
 
-    let root = root_fork(origin.root, saved.as_ref(), &origin.restarts.forks);
+    let root = root_fork(init.root, saved.as_ref(), &init.restarts.forks);
     let last_vote = saved.as_ref().and_then(|tower| tower.lockouts.last_voted());
     let settings = ConsensusConfig {
         start,
@@ -118,7 +118,12 @@ mod tests {
     fn the_tower_gets_the_roots_ancestors_unless_a_hard_fork_may_have_voided_it() {
         let mut harness = TestHarness::new(&[1_000_000, 1]);
         harness.execute(0, [1, 2, 5, 9]);
-        let root = &harness.node.slots().get(Slot::new(9)).expect("it is executed").bank;
+        let root = &harness
+            .node
+            .bank_forks()
+            .get(Slot::new(9))
+            .expect("it is executed")
+            .bank;
         let tower = SavedTower::of(&Tower::restore(Lockouts::from_parts(&[(3, 10)], Some(2)), None, 0));
         let fork_after = |forks: &[Slot]| root_fork(root, Some(&tower), &HardForks::new(forks));
         let key = (root.slot(), root.hash());

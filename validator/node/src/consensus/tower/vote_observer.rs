@@ -97,7 +97,7 @@ impl VoteObserver {
             && let Verdict::Abstain(why) = &decision.vote
             && let Some(obstacle) = abstention(decision, Slot::new(state.clock), &self.timeline)
         {
-            let hold = obstacle.hold();
+            let hold = obstacle.diagnosis();
             if state.holds.is_empty() {
                 state.holds.push(hold.clone());
             }

@@ -54,7 +54,7 @@ fn harness() -> TestHarness {
     let mut harness = TestHarness::new(&[1_000, 600, 400]);
     harness.execute(0, 1..=6);
     let hash = harness.hash(3).expect("executed");
-    let id = harness.node.slots().block_id(Slot::new(3));
+    let id = harness.node.bank_forks().block_id(Slot::new(3));
     harness.vote(3, hash, id.expect("whole"));
     harness.events();
     harness
@@ -171,7 +171,7 @@ fn requested_repairs(harness: &mut TestHarness) -> BTreeSet<Slot> {
         if let sundog_turbine::Effect::SendRepair { bytes, .. } = effect
             && let Ok(Packet::Request(request, _)) = Packet::decode(&bytes)
         {
-            slots.insert(request.ask.slot());
+            slots.insert(request.repair_type.slot());
         }
     }
     slots
@@ -188,7 +188,7 @@ fn the_dumped_parent_of_a_block_with_only_one_shred_is_repaired_too() {
     });
     harness.finish();
     assert!(
-        harness.node.slots().block(Slot::new(7)).is_none(),
+        harness.node.bank_forks().block(Slot::new(7)).is_none(),
         "replay has seen nothing of it"
     );
 
@@ -294,7 +294,7 @@ fn a_dead_block_that_was_voted_for_or_that_peers_agree_on_is_fetched_again() {
         });
         harness.finish();
         mark_dead(&mut harness, slot);
-        assert!(harness.node.slots().is_dead(slot) && harness.node.turbine.slot_status(slot).is_some());
+        assert!(harness.node.bank_forks().is_dead(slot) && harness.node.turbine.slot_status(slot).is_some());
         if voted {
             harness.vote(9, OTHER, id_of(&block));
         } else {
@@ -302,7 +302,7 @@ fn a_dead_block_that_was_voted_for_or_that_peers_agree_on_is_fetched_again() {
         }
         harness.finish();
         assert!(
-            !harness.node.slots().is_dead(slot) && harness.node.turbine.slot_status(slot).is_none(),
+            !harness.node.bank_forks().is_dead(slot) && harness.node.turbine.slot_status(slot).is_none(),
             "voted: {voted}"
         );
     }
@@ -342,7 +342,7 @@ fn bulk_sync_waits_for_no_block_that_contradicts_the_votes_or_the_root() {
     let mut harness = TestHarness::new(&[1_000, 600, 400]);
     harness.execute(0, [1, 2]);
     let hash = harness.hash(1).expect("executed");
-    let id = harness.node.slots().block_id(Slot::new(1));
+    let id = harness.node.bank_forks().block_id(Slot::new(1));
     harness.vote(1, hash, id.expect("whole"));
     for (slot, parent) in [(1, 0), (0, 0)] {
         let other = harness.version(slot.max(1), parent, &[7; 900]);
@@ -378,14 +378,14 @@ fn catching_up_ends_when_repair_closes_the_gap_that_bulk_sync_left() {
         left: None,
     };
     harness.node.route_sync(sync::Effect::Progress(progress));
-    harness.node.report_standing();
+    harness.node.report_sync_position();
     assert_eq!(
         harness.node.sync.progress,
         Some(progress),
         "it is still 34 slots behind"
     );
     harness.execute(0, [1, 2]);
-    harness.node.report_standing();
+    harness.node.report_sync_position();
     harness.finish();
     assert_eq!(harness.node.sync.progress, None);
     assert!(

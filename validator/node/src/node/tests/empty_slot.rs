@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 #[test]
 fn sixteen_empty_slots_cost_a_leader_the_pinned_amount_of_work() {
     let mut harness = TestHarness::new(&[1_000]);
-    harness.run_until(|node| node.slots().highest().get() == 48);
+    harness.run_until(|node| node.bank_forks().highest().get() == 48);
     harness.work.clear();
-    harness.run_until(|node| node.slots().highest().get() == 64);
+    harness.run_until(|node| node.bank_forks().highest().get() == 64);
 
     let pinned = [
         ("check_transactions", 16),

@@ -66,7 +66,7 @@ fn send(harness: &mut TestHarness, transactions: &[VersionedTransaction]) {
 fn trickling_transactions_share_one_entry_per_tick_and_are_timed_by_stage() {
     let (mut harness, slot) = leader_mid_block();
     let payer = harness.keys[0].0.insecure_clone();
-    let blockhash = harness.node.slots().root_bank().last_blockhash();
+    let blockhash = harness.node.bank_forks().root_bank().last_blockhash();
     for lamports in 1..=10 {
         let transfer = sundog_types::payments::transfer(&payer, &Pubkey::from([9; 32]), lamports << 20, blockhash);
         send(&mut harness, &[transfer]);
@@ -89,7 +89,7 @@ fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_bloc
     use solana_instruction::Instruction;
     let (mut harness, slot) = leader_mid_block();
     let busy = harness.keys[0].0.insecure_clone();
-    let blockhash = harness.node.slots().root_bank().last_blockhash();
+    let blockhash = harness.node.bank_forks().root_bank().last_blockhash();
     // Each reserves over a million units of its payer's account, so that only a part of each batch has room.
     let costly = |number: u32| {
         let data = [&[2][..], &(1_300_000 + number).to_le_bytes()].concat();
@@ -121,8 +121,8 @@ fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_bloc
         blockhash,
     )];
     send(&mut harness, &other);
-    harness.run_until(|node| node.slots().get(slot).is_some());
-    let bank = &harness.node.slots().get(slot).expect("it is frozen").bank;
+    harness.run_until(|node| node.bank_forks().get(slot).is_some());
+    let bank = &harness.node.bank_forks().get(slot).expect("it is frozen").bank;
     assert_eq!(
         bank.signature_status(&other[0].signatures[0]),
         Some((slot.get(), Ok(())))
@@ -134,13 +134,13 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
     let (mut harness, slot) = leader_mid_block();
     let node = &mut harness.node;
     let parent = node.producer.block().expect("it is made").parent;
-    let grandparent = node.slots().get(parent).expect("it is frozen").bank.parent_slot();
+    let grandparent = node.bank_forks().get(parent).expect("it is frozen").bank.parent_slot();
     let other = slot.saturating_add(2);
-    let frozen = empty_block(node.slots(), other.get(), grandparent.get());
+    let frozen = empty_block(node.bank_forks(), other.get(), grandparent.get());
     let block = NewBlock {
         frozen,
         contents: Default::default(),
-        tally: Default::default(),
+        stats: Default::default(),
         ended: harness.now,
     };
     node.replay(Replay::Insert(Box::new(block)));
@@ -158,7 +158,7 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
     node.lead();
     let next = node.producer.block().map(|block| block.parent);
     assert!(next.is_none_or(|parent| parent == other) && node.producer.freezing().is_none());
-    assert_eq!((node.tip(), node.clock.origin().slot), (other, other.next()));
+    assert_eq!((node.tip(), node.clock.anchor().slot), (other, other.next()));
     let died = |effect: &Effect| matches!(effect, Effect::Event(Event::Dead { slot: dead, .. }) if *dead == slot);
     assert!(node.out.iter().any(died), "it says so");
 
@@ -203,7 +203,7 @@ fn the_recorder_restarts_when_the_tower_leaves_our_block_and_when_it_returns() {
     }
     harness.finish();
     assert!(
-        harness.node.slots().get(slot).is_some() && harness.node.producer.block().is_none(),
+        harness.node.bank_forks().get(slot).is_some() && harness.node.producer.block().is_none(),
         "it is frozen"
     );
 

@@ -19,7 +19,7 @@ fn a_corruption_is_caught_at_the_input_that_caused_it() {
     harness.execute(0, [1, 2]);
     harness.node.check_invariants();
     // A job result that no job asked for makes a block the root, although consensus has not rooted it.
-    let bank = Arc::clone(&harness.node.slots().get(Slot::new(1)).expect("it is frozen").bank);
+    let bank = Arc::clone(&harness.node.bank_forks().get(Slot::new(1)).expect("it is frozen").bank);
     harness.node.handle(
         harness.now,
         Input::Done(Done::Rooted { bank, batch: None }),
@@ -45,7 +45,7 @@ fn a_block_that_does_not_chain_to_its_parents_block_id_is_dead() {
     harness.give(Input::Stored {
         shreds: chained.iter().map(|shred| shred.payload().clone()).collect(),
     });
-    assert!(harness.node.slots().is_dead(Slot::new(2)));
+    assert!(harness.node.bank_forks().is_dead(Slot::new(2)));
     harness.execute(1, [3]);
 }
 

@@ -1,7 +1,7 @@
 use crate::{
     Effect, Retention,
     roots::{WRITE_AFTER_TRANSACTIONS, WRITE_EVERY},
-    storage::retention::Kept,
+    storage::retention::RetainedBlocks,
     test_harness::TestHarness,
 };
 use std::sync::Arc;
@@ -17,10 +17,10 @@ fn with_unwritten_roots() -> (TestHarness, Slot) {
     let mut harness = TestHarness::new(&[1_000]);
     harness.run_until(|node| {
         (3..WRITE_EVERY).contains(&node.roots.unwritten.len())
-            && node.slots().root().get() > 16
+            && node.bank_forks().root().get() > 16
             && node.roots.moving.is_none()
     });
-    let root = harness.node.slots().root();
+    let root = harness.node.bank_forks().root();
     (harness, root)
 }
 
@@ -35,10 +35,13 @@ fn a_clean_shutdown_writes_the_newest_root() {
     assert!(restored().slot() < root);
 
     let node = &mut harness.node;
-    let last_write = node.roots.last_write(node.slots()).expect("the root is not on disk");
+    let last_write = node
+        .roots
+        .last_write(node.bank_forks())
+        .expect("the root is not on disk");
     store.commit(&last_write, false).expect("memory");
     let bank = restored();
-    assert_eq!((bank.slot(), bank.hash()), (root, node.slots().root_bank().hash()));
+    assert_eq!((bank.slot(), bank.hash()), (root, node.bank_forks().root_bank().hash()));
     let ledger = Ledger::new(Arc::<MemoryStore>::clone(&store));
     assert_eq!(ledger.root().expect("memory"), Some(root));
     assert!(
@@ -50,7 +53,7 @@ fn a_clean_shutdown_writes_the_newest_root() {
 
     node.roots.moving = Some(root.next());
     assert!(
-        node.roots.last_write(node.slots()).is_none(),
+        node.roots.last_write(node.bank_forks()).is_none(),
         "a newer one may be on its way to the disk"
     );
 }
@@ -63,7 +66,7 @@ fn blocks_above_the_bank_on_disk_are_never_purged() {
         slots: 1,
         ..Retention::default()
     };
-    node.storage.retention = Kept::new(bounds, node.ledger(), root).expect("memory");
+    node.storage.retention = RetainedBlocks::new(bounds, node.ledger(), root).expect("memory");
     node.storage.purge(&[root], &node.roots.unwritten, &mut node.out);
     let [Effect::Write { batch, .. }] = &node.out[..] else {
         panic!("older blocks go")
@@ -90,7 +93,7 @@ fn a_busy_block_is_written_when_it_is_rooted() {
     let mut harness = TestHarness::new(&[1_000]);
     harness.run_until(|node| node.producer.block().is_some_and(|block| block.slot.get() == 3));
     let payer = harness.keys[0].0.insecure_clone();
-    let blockhash = harness.node.slots().root_bank().last_blockhash();
+    let blockhash = harness.node.bank_forks().root_bank().last_blockhash();
     for number in 0..WRITE_AFTER_TRANSACTIONS {
         let transfer = sundog_types::payments::transfer(&payer, &[9; 32].into(), 1_000_000 + number, blockhash);
         let packet = sundog_types::transaction::encode_transaction(&transfer).into();
@@ -103,7 +106,7 @@ fn a_busy_block_is_written_when_it_is_rooted() {
 
     let mut unwritten = Vec::new();
     for root in 2..=5 {
-        harness.run_until(|node| node.slots().root().get() == root);
+        harness.run_until(|node| node.bank_forks().root().get() == root);
         unwritten.push(harness.node.roots.unwritten.len());
     }
     assert_eq!(unwritten, [2, 0, 1, 2]);

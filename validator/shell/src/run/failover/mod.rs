@@ -13,7 +13,7 @@ use crate::{
     recording::Writer,
     run::{
         process::startup::{BootTemplate, Startup, other_towers},
-        threads::{round::Driven, world::World},
+        threads::{round::WrappedNode, world::World},
     },
 };
 use anyhow::Context as _;
@@ -56,7 +56,7 @@ struct Keys {
 pub(crate) struct NodeContext<'a> {
     pub world: &'a World,
     pub ends: &'a Ends,
-    pub driven: &'a mut Driven,
+    pub wrapped: &'a mut WrappedNode,
     pub recording: &'a mut Writer,
 }
 
@@ -158,7 +158,7 @@ impl Failover {
     /// After an error, the old node continues.
     fn check_and_commit(&self, request: &SetIdentity, context: &NodeContext<'_>) -> anyhow::Result<Successor> {
         let successor = self.check(self.requested_keys(request), request, context)?;
-        self.commit(&successor, &request.scope, &context.driven.node)?;
+        self.commit(&successor, &request.scope, &context.wrapped.node)?;
         Ok(successor)
     }
 
@@ -192,7 +192,7 @@ impl Failover {
         // Wait for the old node's queued writes, so that its tower file is final.
         pipeline.write(Batch::default())?;
 
-        let node = &context.driven.node;
+        let node = &context.wrapped.node;
         let identity = keys.identity.pubkey();
         let tower_file = TowerFile::new(&self.ledger, &identity);
         let mut tower = tower_file.load()?;
@@ -289,12 +289,12 @@ impl Failover {
             tracing::warn!("recording stopped, because the identity changed; restart the node to begin a new one");
         }
 
-        self.continuity.retire(&context.driven.node);
+        self.continuity.retire(&context.wrapped.node);
         let pipeline = Pipeline {
             world,
             ends: context.ends,
         };
-        pipeline.discard_work(Incumbent(&context.driven.node).root_batch(), boot.recorder())?;
+        pipeline.discard_work(Incumbent(&context.wrapped.node).root_batch(), boot.recorder())?;
 
         IdentityFiles::new(&self.ledger, identity).clear()?;
         let tower_file = TowerFile::new(&self.ledger, &identity).with_durability(self.store.durability());
@@ -309,11 +309,11 @@ impl Failover {
 
         let signer = boot.signer();
         let (mut node, effects) = boot.start(signer, world.shell.clock.now())?;
-        node.inherit_bundles(&mut context.driven.node);
+        node.inherit_bundles(&mut context.wrapped.node);
         for shreds in stored(node.ledger())? {
             let _ = world.shell.lanes.answer(Input::Stored { shreds });
         }
-        *context.driven = Driven::new(node);
+        *context.wrapped = WrappedNode::new(node);
         self.keys = keys;
         Ok(effects)
     }

@@ -36,7 +36,7 @@ impl Pipeline<'_> {
         let World { recorder, workers, .. } = self.world;
         // Once the recorder has taken the second command, it has carried out the first.
         let _ = recorder.send(RecorderInput::Sleep);
-        let _ = recorder.send(RecorderInput::Pace(config));
+        let _ = recorder.send(RecorderInput::SetConfig(config));
         self.wait_until(|| {
             self.discard_results();
             recorder.is_empty() && workers.is_idle()

@@ -11,12 +11,12 @@ use tokio::{sync::oneshot, task::JoinHandle};
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// The task that keeps the file of known peers up to date.
-pub(crate) struct PeerKeeper {
+pub(crate) struct KnownPeersWriter {
     end: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
 
-impl PeerKeeper {
+impl KnownPeersWriter {
     /// Reads the node's peers once a second, and writes the file when it is due.
     pub(crate) fn start(mut known: KnownPeers, me: Pubkey, view: Arc<ArcSwapOption<View>>) -> Self {
         let (end, mut ended) = oneshot::channel();

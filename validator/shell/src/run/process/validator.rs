@@ -10,7 +10,7 @@ use crate::{
         failover::Failover,
         peers::{
             entrypoints::{self, Subscribers},
-            peer_keeper::PeerKeeper,
+            peer_keeper::KnownPeersWriter,
         },
         process::{
             announcing,
@@ -156,8 +156,8 @@ async fn run_node(
     let recording = Writer::begin(ledger_path, settings.record_mib(), &options.build, &mut boot, now)?;
     let signer = boot.signer();
     let (node, effects) = boot.start(signer, now)?;
-    startup.check_tower(has_tower, node.slots().root_bank())?;
-    timing::warn_if_slow(template.timing, node.slots().root_bank());
+    startup.check_tower(has_tower, node.bank_forks().root_bank())?;
+    timing::warn_if_slow(template.timing, node.bank_forks().root_bank());
 
     // The root may predate a key rotation, so a voter with a tower counts as voting too.
     let role = if Incumbent(&node).votes() || (has_tower && startup.voter.is_some()) {
@@ -165,13 +165,13 @@ async fn run_node(
     } else {
         "following"
     };
-    tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
+    tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.bank_forks().root(), role, ?bound, "validator started");
 
     let readers = readers
-        .insert(readers::runtime(Policies::of(node.slots().root_bank()))?)
+        .insert(readers::runtime(Policies::of(node.bank_forks().root_bank()))?)
         .handle();
     let (lanes, ends) = Lanes::new();
-    let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
+    let verifier = Verifier::default().with_cheat_authority(node.bank_forks().root_bank().cheat_authority());
     let shell = Shell {
         verifier: Arc::new(verifier),
         ..Shell::new(clock, lanes, faults)
@@ -287,7 +287,7 @@ struct Running {
     quic: Vec<Port>,
     node: JoinHandle<()>,
     storage: JoinHandle<()>,
-    known_peers: PeerKeeper,
+    known_peers: KnownPeersWriter,
     clients: ClientConnections,
 }
 
@@ -413,7 +413,7 @@ impl Components {
             shell.clone(),
             subscribers,
         ));
-        let known_peers = PeerKeeper::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
+        let known_peers = KnownPeersWriter::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
 
         let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
         spawn_server(

@@ -330,7 +330,7 @@ impl Sources {
         };
         page.gauge("fault_order", "Sequence number of the active fault rules", order)?;
         let help = "Packets and connections affected by fault rules, by action";
-        page.counters(by_reason("faults", help, "what", |done| self.faults.done(done)))
+        page.counters(by_reason("faults", help, "what", |fault| self.faults.injected(fault)))
     }
 
     /// Leaves out CPU time and resident memory if the operating system does not report them.
@@ -509,7 +509,7 @@ pub(crate) mod tests {
     use sundog_turbine::{
         Sender,
         sync::Progress,
-        window::timeline::{Arrival, ArrivalPath, Timeline},
+        window::timeline::{Arrival, ArrivalPath, ShredTimeline},
     };
     use sundog_types::Slot;
     use sundog_types::{
@@ -530,7 +530,7 @@ pub(crate) mod tests {
             index: 3,
             how,
         };
-        let timeline = Timeline {
+        let timeline = ShredTimeline {
             slot: Slot::new(9),
             parent: Some(Slot::new(5)),
             leader: Pubkey::new_from_array([1; 32]),
@@ -700,9 +700,9 @@ pub(crate) mod tests {
             .await
             .expect("a free port");
         let address = listener.local_addr().expect("bound");
-        let capped = sundog_server::capped::Capped::new(listener, 4, Duration::from_secs(9), Arc::default());
+        let limited = sundog_server::capped::LimitedListener::new(listener, 4, Duration::from_secs(9), Arc::default());
         let sources = sources(None, Faults::off());
-        tokio::spawn(serve(capped, sources.clone(), Arc::new(sources), None, None));
+        tokio::spawn(serve(limited, sources.clone(), Arc::new(sources), None, None));
         format!("http://{address}")
     }
 

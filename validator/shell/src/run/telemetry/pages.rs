@@ -25,7 +25,7 @@ use sundog_reports::{
 };
 use sundog_rpc::rest::{Page, READY_PATH};
 use sundog_server::{
-    capped::Capped,
+    capped::LimitedListener,
     dashboard::{self, Site},
     http::{Routes, SUPERVISOR_PATH},
     http_server,
@@ -50,7 +50,7 @@ const STEPS_MAX: usize = 1_024;
 /// # Errors
 /// If the listener fails.
 pub(crate) async fn serve(
-    listener: Capped,
+    listener: LimitedListener,
     sources: Sources,
     site: Arc<dyn Site>,
     supervisor_rpc: Option<Routes>,

@@ -13,7 +13,7 @@ use sundog_net::faults::Faults;
 use sundog_os::clock::Clock;
 use sundog_rpc::Chain as _;
 use sundog_runtime::{Rules, chain::Chain};
-use sundog_server::capped::Capped;
+use sundog_server::capped::LimitedListener;
 use sundog_types::{Hash, Pubkey};
 
 /// The chain of a node that knows only its own identity.
@@ -35,13 +35,13 @@ fn idle_chain(identity: Pubkey) -> NodeChain {
 }
 
 /// A listener on a free loopback port.
-async fn listen(connections_max: usize) -> (Capped, SocketAddr) {
+async fn listen(connections_max: usize) -> (LimitedListener, SocketAddr) {
     let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0))
         .await
         .expect("a free port");
     let address = listener.local_addr().expect("bound");
     (
-        Capped::new(listener, connections_max, Duration::from_secs(60), Arc::default()),
+        LimitedListener::new(listener, connections_max, Duration::from_secs(60), Arc::default()),
         address,
     )
 }

@@ -4,7 +4,7 @@
 
 pub use super::dispatch::CHECKS_AT_ONCE;
 use super::outgoing_shreds::OutgoingShreds;
-use super::round::{Driven, Round};
+use super::round::{Round, WrappedNode};
 use super::world::World;
 use super::{dispatch::Dispatch, storage_thread::WriteRequest};
 use crate::recording::Writer;
@@ -66,7 +66,7 @@ impl World {
             confirmations: Vec::new(),
         };
         let mut note_writer = NoteWriter::new(&node.identity(), Arc::clone(&shell.notes));
-        let mut driven = Driven::new(node);
+        let mut wrapped = WrappedNode::new(node);
         let mut round = Round {
             now: shell.clock.now(),
             ..Round::default()
@@ -79,13 +79,13 @@ impl World {
                 note_writer.see(round.now.unix_ms, &effect);
                 self.defer_or_carry_out(effect, &mut deferred, &mut recording);
             }
-            deferred.jobs.pool_only = driven.faults().is_some_and(|faults| faults.cpu_factor().is_some());
+            deferred.jobs.pool_only = wrapped.faults().is_some_and(|faults| faults.cpu_factor().is_some());
             self.flush_deferred(&mut deferred, ends);
 
             let context = NodeContext {
                 world: &self,
                 ends,
-                driven: &mut driven,
+                wrapped: &mut wrapped,
                 recording: &mut recording,
             };
             match failover.poll(context) {
@@ -93,7 +93,7 @@ impl World {
                 Ok(Some(first_effects)) => {
                     // The node was replaced. Its successor's first effects come before any input.
                     effects = first_effects;
-                    note_writer = NoteWriter::new(&driven.node.identity(), Arc::clone(&shell.notes));
+                    note_writer = NoteWriter::new(&wrapped.node.identity(), Arc::clone(&shell.notes));
                     continue;
                 }
                 Err(error) => {
@@ -106,14 +106,14 @@ impl World {
 
             // Sleep until an input arrives or a timer is due.
             let now = shell.clock.now();
-            ends.set_client_interval(driven.node.client_interval());
-            let wait = match driven.poll_wakeup() {
+            ends.set_client_interval(wrapped.node.client_interval());
+            let wait = match wrapped.poll_wakeup() {
                 Some(due) => due.since(now).min(SLEEP_MAX),
                 None => SLEEP_MAX,
             };
             let is_open = ends.take(wait, &mut round.inputs);
             if !is_open || self.feed.closed() {
-                driven.node.shut_down(&mut effects);
+                wrapped.node.shut_down(&mut effects);
                 for effect in effects.drain(..) {
                     self.carry_out(effect);
                 }
@@ -122,8 +122,8 @@ impl World {
 
             let previous_round = round.now;
             round.now = shell.clock.now();
-            round.conduct = match shell.faults.conduct() {
-                Some(conduct) if driven.faults() != Some(&conduct) => Some(conduct.as_ref().clone()),
+            round.node_faults = match shell.faults.node_faults() {
+                Some(node_faults) if wrapped.faults() != Some(&node_faults) => Some(node_faults.as_ref().clone()),
                 _ => None,
             };
             round.diversions = shell.faults.take_diversions();
@@ -139,7 +139,7 @@ impl World {
             }
             round.notices.push(Notice::ParsedShreds(ends.prehashed()));
 
-            recording.step(&mut driven, &mut round, &mut effects);
+            recording.step(&mut wrapped, &mut round, &mut effects);
         }
     }
 
@@ -272,8 +272,8 @@ impl World {
                 shell.view.store(Some(view));
                 if shell
                     .faults
-                    .conduct()
-                    .is_some_and(|conduct| conduct.has(&Fault::HangUp))
+                    .node_faults()
+                    .is_some_and(|node_faults| node_faults.has(&Fault::HangUp))
                 {
                     feed.hang_up();
                 }

@@ -18,7 +18,7 @@ use sundog_os::{
     kernel::{handles, priority},
 };
 use sundog_rpc::{Budget, Chain, Rpc};
-use sundog_server::{capped::Capped, connection_limit::ConnectionLimit, http, served::Served, websocket};
+use sundog_server::{capped::LimitedListener, connection_limit::ConnectionLimit, http, served::Served, websocket};
 use sundog_startup::config::Settings;
 use tokio::{
     runtime::{Builder, Handle, Runtime},
@@ -122,7 +122,7 @@ impl ClientServers {
         if let Some(grpc) = grpc {
             let spare_handles = 2 * handles_per_server - websockets_max - rpc_connections_max;
             let grpc_connections_max = rpc_connections_max.min(spare_handles).max(GRPC_CONNECTIONS_MIN);
-            let grpc = capped(grpc, grpc_connections_max, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
+            let grpc = limited_listener(grpc, grpc_connections_max, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
             limits.push(grpc.connection_limit());
             spawn_server(
                 fail,
@@ -136,9 +136,9 @@ impl ClientServers {
         let explorer = Arc::new(Explorer::new(Arc::new(sources.clone()), Arc::clone(&chain)));
         let chain: Arc<dyn Chain> = Arc::new(chain.for_apps(feed.clone()));
 
-        let rpc = capped(rpc, rpc_connections_max, HTTP_IDLE_MAX, &sources.traffic)?;
-        let websocket = capped(websocket, websockets_max, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
-        let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_IDLE_MAX, &sources.traffic)?;
+        let rpc = limited_listener(rpc, rpc_connections_max, HTTP_IDLE_MAX, &sources.traffic)?;
+        let websocket = limited_listener(websocket, websockets_max, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
+        let metrics = limited_listener(metrics, METRICS_CONNECTIONS_MAX, HTTP_IDLE_MAX, &sources.traffic)?;
         limits.extend([rpc.connection_limit(), websocket.connection_limit()]);
 
         let budget: Arc<Budget> = Arc::clone(&sources.budget);
@@ -209,10 +209,15 @@ impl ClientConnections {
 }
 
 /// A listener that limits its connections, and closes those that stay silent.
-fn capped(listener: TcpListener, connections: usize, idle_max: Duration, traffic: &Arc<Traffic>) -> io::Result<Capped> {
+fn limited_listener(
+    listener: TcpListener,
+    connections: usize,
+    idle_max: Duration,
+    traffic: &Arc<Traffic>,
+) -> io::Result<LimitedListener> {
     // The standard library sets a backlog of 128, and a client beyond it waits a second before it tries again.
     SockRef::from(&listener).listen(LISTEN_BACKLOG)?;
-    Ok(Capped::new(
+    Ok(LimitedListener::new(
         tokio::net::TcpListener::from_std(listener)?,
         connections,
         idle_max,

@@ -13,18 +13,18 @@ pub struct Round {
     /// The transactions to lose or delay from now on.
     pub diversions: Vec<Diversion>,
     /// The faults to inject from now on, if they have changed.
-    pub conduct: Option<NodeFaults>,
+    pub node_faults: Option<NodeFaults>,
     pub inputs: Vec<Input>,
 }
 
 /// A node, and the saboteur around it.
-pub struct Driven {
+pub struct WrappedNode {
     pub node: Node,
     /// `None` until a round has faults, which it never has without `--faults`.
     saboteur: Option<Saboteur>,
 }
 
-impl Driven {
+impl WrappedNode {
     #[must_use]
     pub const fn new(node: Node) -> Self {
         Self { node, saboteur: None }
@@ -32,7 +32,7 @@ impl Driven {
 
     /// The injected faults.
     pub(crate) fn faults(&self) -> Option<&NodeFaults> {
-        self.saboteur.as_ref().map(Saboteur::conduct)
+        self.saboteur.as_ref().map(Saboteur::node_faults)
     }
 
     /// When the thread must wake up, if no input arrives first.
@@ -50,7 +50,7 @@ impl Driven {
             node.handle(round.now, Input::Notice(notice), effects);
         }
 
-        if self.saboteur.is_some() || round.conduct.is_some() || !round.diversions.is_empty() {
+        if self.saboteur.is_some() || round.node_faults.is_some() || !round.diversions.is_empty() {
             step_with_faults(node, self.saboteur.get_or_insert_default(), round, effects);
             return;
         }
@@ -68,13 +68,16 @@ fn step_with_faults(node: &mut Node, saboteur: &mut Saboteur, round: &mut Round,
     for diversion in round.diversions.drain(..) {
         saboteur.divert(node, diversion);
     }
-    if let Some(conduct) = round.conduct.take() {
-        saboteur.set(node, conduct);
+    if let Some(node_faults) = round.node_faults.take() {
+        saboteur.set(node, node_faults);
     }
 
     // An injected clock skew shifts the wall clock, but not the monotonic one.
     let now = Now {
-        unix_ms: round.now.unix_ms.saturating_add_signed(saboteur.conduct().skew_ms()),
+        unix_ms: round
+            .now
+            .unix_ms
+            .saturating_add_signed(saboteur.node_faults().skew_ms()),
         ..round.now
     };
     for input in round.inputs.drain(..) {

@@ -99,17 +99,17 @@ fn run(
 ) -> anyhow::Result<()> {
     for request in requests {
         // Inject the `full-disk` and `slow-disk` faults.
-        if let Some(conduct) = shell.faults.conduct() {
+        if let Some(node_faults) = shell.faults.node_faults() {
             writer.commit(false)?;
             anyhow::ensure!(
-                !conduct.has(&Fault::FullDisk),
+                !node_faults.has(&Fault::FullDisk),
                 std::io::Error::from(std::io::ErrorKind::StorageFull)
             );
             if matches!(
                 request,
                 WriteRequest::Ledger { durable: Some(_), .. } | WriteRequest::Tower { .. }
             ) {
-                writer.disk.wait(|| std::thread::sleep(conduct.disk_delay()));
+                writer.disk.wait(|| std::thread::sleep(node_faults.disk_delay()));
             }
         }
 

@@ -56,7 +56,7 @@ impl Throttle {
 }
 
 fn factor(faults: &Faults) -> Option<u32> {
-    faults.conduct()?.cpu_factor()
+    faults.node_faults()?.cpu_factor()
 }
 
 fn run_slowly<T>(faults: &Faults, work: impl FnOnce() -> T) -> T {

@@ -60,7 +60,7 @@ impl Sweep {
 
         let Grid { points, fixed } = Grid::new(args)?;
         let all = 0..points.len() as u64;
-        let own = args.shard.map_or(all.clone(), |shard| shard.of(&all));
+        let own = args.shard.map_or(all.clone(), |shard| shard.seed_range(&all));
         let mut runs = Vec::new();
         for point in &points[own.start as usize..own.end as usize] {
             let cluster = point.cluster(listed.as_deref(), &geography)?;

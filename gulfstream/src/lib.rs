@@ -55,7 +55,7 @@ mod retry_pool;
 #[cfg(test)]
 mod samples;
 mod sigverify;
-mod trail;
+mod tracer;
 mod vote_storage;
 
 pub use backlog::{Backlog, SUBMISSIONS_MAX, VALID_BLOCKS};
@@ -74,5 +74,5 @@ pub(crate) use retry_pool::RETRY_SLOTS;
 pub(crate) use sigverify::dedup::DEDUP_SLOTS;
 pub(crate) use sigverify::queues::CHECK_BATCH_MAX;
 pub use sigverify::queues::CHECKS_MAX;
-pub use trail::{MARKS_MAX, Mark, Step, TransactionTracer};
+pub use tracer::{MARKS_MAX, Mark, Step, TransactionTracer};
 pub use vote_storage::VOTERS_MAX;

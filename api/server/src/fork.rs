@@ -1,6 +1,6 @@
 //! Serves a fork's accounts to the nodes of a localnet. Only the localnet knows the source's URL, and holds the cache.
 
-use crate::{capped::LimitedListener, http_server};
+use crate::{http_server, limited_listener::LimitedListener};
 use axum::{Router, body::Bytes, routing::post};
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -1,9 +1,9 @@
 //! Puts gRPC connections under the same limits as JSON-RPC: the memory budget, fair turns and eviction when idle.
 
 use crate::{
-    capped::LimitedListener,
     connection_limit::ConnectionPermit,
     geyser::{Guard, Peer, Server},
+    limited_listener::LimitedListener,
     turns::{Client, Clients, Turns},
 };
 use futures_util::future::BoxFuture;
@@ -64,8 +64,8 @@ pub async fn serve(mut listener: LimitedListener, server: Server, budget: Arc<Bu
 mod tests {
     use super::*;
     use crate::{
-        capped::tests::listen,
         geyser::{Journal, Source},
+        limited_listener::tests::listen,
     };
     use futures_util::stream;
     use sundog_ledger::FrozenBlock;

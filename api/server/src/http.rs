@@ -2,9 +2,9 @@
 
 use crate::{
     calls::Calls,
-    capped::LimitedListener,
     cheat_calls::{self, LARGE_BODIES_MAX, WAITING_MAX},
     http_server,
+    limited_listener::LimitedListener,
     served::{Found, Served},
     turns::{Client, Clients, TURN},
 };

@@ -2,9 +2,9 @@
 //! is not evicted.
 
 use crate::{
-    capped::{Connection, LimitedListener},
     connection_limit::{BusyGuard, ConnectionPermit},
     half_close::HalfClosable,
+    limited_listener::{Connection, LimitedListener},
 };
 use axum::{Router, body::Bytes, response::Response};
 use hyper::{
@@ -126,7 +126,7 @@ impl<B: Body<Data = Bytes> + Unpin> Body for GuardedBody<B> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::capped::tests::listen;
+    use crate::limited_listener::tests::listen;
     use axum::routing::get;
     use sundog_net::traffic::{Refused, Traffic};
     use tokio::{

@@ -24,7 +24,6 @@
 
 pub mod admin;
 mod calls;
-pub mod capped;
 mod cheat_calls;
 pub mod connection_limit;
 pub mod dashboard;
@@ -34,6 +33,7 @@ pub mod grpc;
 mod half_close;
 pub mod http;
 pub mod http_server;
+pub mod limited_listener;
 pub mod operator;
 pub mod served;
 mod turns;

@@ -3,10 +3,10 @@
 //! Each socket has a task. One thread runs the state machine for all sockets, and queues their outgoing messages.
 
 use crate::{
-    capped::LimitedListener,
     cheat_calls::{self, WAITING_MAX},
     connection_limit::{BusyGuard, ConnectionLimit, ConnectionPermit},
     http_server,
+    limited_listener::LimitedListener,
 };
 use axum::{
     Extension, Router,

@@ -5,7 +5,7 @@
 
 pub(crate) mod clocks;
 pub(crate) mod promptness;
-pub(crate) mod trouble;
+pub(crate) mod warning;
 
 use crate::ping::{Pings, gossip_node, send_ping};
 use crate::{cluster_info::ClusterInfo, context::Context, ports::Effect, table::Table};
@@ -14,9 +14,9 @@ use clocks::{ClockOff, Clocks, SKEW_MAX_MS, skew_ms};
 use promptness::{PROBE_PEERS_MAX, Promptness, Reception};
 use std::{net::SocketAddr, time::Duration};
 use sundog_types::{Now, Pubkey};
-use trouble::Reports;
+use warning::Reports;
 
-pub use trouble::{HealthWarning, HealthWarningKind};
+pub use warning::{HealthWarning, HealthWarningKind};
 
 /// Collects the evidence, and decides when it is enough for a warning.
 #[derive(Default)]

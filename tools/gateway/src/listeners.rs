@@ -18,7 +18,7 @@ use std::{
     time::Duration,
 };
 use sundog_net::{port_claim::PortClaim, sockets::bind_exclusively};
-use sundog_server::{capped::LimitedListener, http_server};
+use sundog_server::{http_server, limited_listener::LimitedListener};
 
 /// Connections on each port. When it is full, the longest idle one is closed, or the newcomer gets a 429.
 const CONNECTIONS_MAX: usize = 1_024;

@@ -94,7 +94,7 @@ pub use job::{
 pub use node::Node;
 pub use observer::Observer;
 pub use ports::{Effect, Event, Input, Notice, transactions_batch};
-pub use replay::{progress::Frozen, slots::BankForks};
+pub use replay::{bank_forks::BankForks, progress::Frozen};
 pub use restart::{RestartOrder, agree, blocks_above, prepare_rollback};
 pub use saboteur::Saboteur;
 pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};

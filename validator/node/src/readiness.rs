@@ -3,7 +3,7 @@
 //! A node that confirms nothing is either cut off, or part of a cluster that has halted. The stake that it hears from in
 //! gossip tells the two apart: the cluster has halted only if the rest is no quorum.
 
-use crate::{cluster_slot::ClusterSlot, config::Config, replay::slots::BankForks};
+use crate::{cluster_slot::ClusterSlot, config::Config, replay::bank_forks::BankForks};
 use std::time::Duration;
 use sundog_types::{ConsensusKind, Now, Pubkey, Slot, health::Readiness, peer::Peer};
 

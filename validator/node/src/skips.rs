@@ -1,6 +1,6 @@
 //! Counts the recent slots that have no block on the confirmed chain, for the cluster's diagnosis.
 
-use crate::replay::slots::BankForks;
+use crate::replay::bank_forks::BankForks;
 use std::collections::VecDeque;
 use sundog_reports::telemetry::{Cause, Hold, SKIP_WINDOW_SLOTS};
 use sundog_types::Slot;

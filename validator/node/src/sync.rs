@@ -9,7 +9,7 @@ use crate::{
     job::{Job, load::lowest},
     outbox::Outbox,
     ports::{self, Event},
-    replay::slots::{BankForks, SLOTS_MAX},
+    replay::bank_forks::{BankForks, SLOTS_MAX},
 };
 use std::sync::Arc;
 use sundog_ledger::Ledger;

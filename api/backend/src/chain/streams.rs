@@ -12,10 +12,10 @@ use sundog_cheats::Timeline;
 use sundog_ledger::FrozenBlock;
 use sundog_rpc::{BankView, Budget, Chain as _, Commitment, History as _, Origin, fork::Footprint};
 use sundog_server::{
-    capped::LimitedListener,
     connection_limit::{self, ConnectionLimit},
     geyser::{Journal, Server, Source},
     grpc,
+    limited_listener::LimitedListener,
 };
 use sundog_storage::rooted::readable;
 use sundog_types::{Hash, Pubkey, Slot};

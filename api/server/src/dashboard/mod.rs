@@ -7,7 +7,7 @@ pub mod page;
 pub use idls::{WorkspaceIdls, decode_with};
 pub use lookup::Lookup;
 
-use crate::{capped::LimitedListener, http_server};
+use crate::{http_server, limited_listener::LimitedListener};
 use axum::{
     Router,
     extract::Request,

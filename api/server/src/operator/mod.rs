@@ -4,7 +4,7 @@ mod lease;
 #[cfg(test)]
 mod tests;
 
-use crate::capped::{Connection, LimitedListener};
+use crate::limited_listener::{Connection, LimitedListener};
 use arc_swap::ArcSwap;
 use lease::Lease;
 use std::{

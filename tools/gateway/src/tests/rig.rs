@@ -16,7 +16,7 @@ use std::{
 };
 use sundog_client::Client;
 use sundog_faults::{Diversion, DiversionStep};
-use sundog_server::capped::LimitedListener;
+use sundog_server::limited_listener::LimitedListener;
 use sundog_types::{Hash, lock};
 use tokio::{net::TcpListener, runtime::Runtime};
 

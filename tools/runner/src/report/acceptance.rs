@@ -5,7 +5,7 @@ use super::{
     accepted::{Accepted, is_mainnet_difference},
     checks::{Check, DENIED, State},
     findings::Verdict,
-    place::{SourceLocation, is_caller_gone},
+    source_location::{SourceLocation, is_caller_gone},
 };
 use std::collections::BTreeSet;
 use sundog_reports::queries::text::counted;

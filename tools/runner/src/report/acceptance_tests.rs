@@ -13,7 +13,7 @@ use super::{
     },
     junit,
     merge::merge,
-    place::{SourceLocation, caller_names},
+    source_location::{SourceLocation, caller_names},
 };
 use crate::line::Line;
 use std::{fs, path::Path};

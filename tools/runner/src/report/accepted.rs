@@ -4,7 +4,7 @@ use super::{
     checks::Check,
     coverage::Site,
     findings::Verdict,
-    place::{SourceLocation, caller_names, file_and_line},
+    source_location::{SourceLocation, caller_names, file_and_line},
 };
 use crate::clusters::Difference;
 use anyhow::{Context as _, ensure};

@@ -1,6 +1,6 @@
 //! What became of each fault at each site.
 
-use super::{findings::Verdict, place::SourceLocation};
+use super::{findings::Verdict, source_location::SourceLocation};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

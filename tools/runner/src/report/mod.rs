@@ -11,7 +11,7 @@ pub(crate) mod findings;
 mod html;
 mod junit;
 pub(crate) mod merge;
-pub(crate) mod place;
+pub(crate) mod source_location;
 
 use crate::{Shard, explain::truth, line::Line, trial::Trial};
 use checks::{Check, State};

@@ -14,7 +14,7 @@ use crate::{
         accepted::Entry,
         coverage::Site,
         findings::Verdict::{FalseFailure, PaidTwice},
-        place::SourceLocation,
+        source_location::SourceLocation,
     },
     reporter::Reporter,
 };

@@ -33,7 +33,7 @@ use crate::{
     TestArgs,
     attach::results::Status,
     clusters::Speed,
-    report::{acceptance, coverage::Site, place::SourceLocation},
+    report::{acceptance, coverage::Site, source_location::SourceLocation},
     reporter::{Reporter, show_progress},
     trial::{Job, Selection, Setup, Trial},
 };

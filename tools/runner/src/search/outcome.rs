@@ -16,7 +16,7 @@ use crate::{
         checks::{Check, DENIED, State},
         coverage::Site,
         findings::{Finding, Verdict},
-        place::{SourceLocation, caller_names},
+        source_location::{SourceLocation, caller_names},
     },
     reporter::{Reporter, warning_lines},
     trial::Trial,

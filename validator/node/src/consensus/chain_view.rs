@@ -4,7 +4,7 @@ use crate::{
     cluster::Cluster,
     config::Config,
     producer::BlockProducer,
-    replay::slots::{BankForks, Block, FROZEN_MAX, FROZEN_RESERVE},
+    replay::bank_forks::{BankForks, Block, FROZEN_MAX, FROZEN_RESERVE},
     slot_clock::SlotClock,
 };
 use std::collections::BTreeSet;

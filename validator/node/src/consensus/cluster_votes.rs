@@ -5,7 +5,7 @@
 //! while a supermajority makes progress without this node.
 
 use super::chain_view::ChainView;
-use crate::replay::slots::BankForks;
+use crate::replay::bank_forks::BankForks;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_types::{Now, Pubkey, Slot, StakeThreshold, schedule::LEADER_WINDOW_SLOTS};
 

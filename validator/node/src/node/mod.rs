@@ -81,7 +81,7 @@ use crate::{
     },
     ports::{Effect, Event, Input, Notice},
     producer::{BlockProducer, ports as producer},
-    replay::{Replayer, duplicate_proofs::DuplicateProofs, ledger_replay::LedgerReplay, slots::BankForks},
+    replay::{Replayer, bank_forks::BankForks, duplicate_proofs::DuplicateProofs, ledger_replay::LedgerReplay},
     roots::{Roots, schedules::Schedules},
     slot_clock::{SlotClock, stalls::Elapsed},
     storage::Storage,

@@ -28,8 +28,8 @@ use crate::{
     job::Job,
     ports::Event,
     replay::{
+        bank_forks::{BankForks, SLOTS_MAX},
         progress::{Contents, Frozen},
-        slots::{BankForks, SLOTS_MAX},
     },
     scheduler::SlotPlan,
 };

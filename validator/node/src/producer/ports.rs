@@ -3,7 +3,7 @@
 use crate::{
     config::Config,
     outbox::Outbox,
-    replay::{progress::NewBlock, slots::BankForks},
+    replay::{bank_forks::BankForks, progress::NewBlock},
     slot_clock::SlotClock,
 };
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Proofs that a leader signed two blocks for one slot, from Turbine, from gossip or from the ledger.
 
-use super::slots::SLOTS_MAX;
+use super::bank_forks::SLOTS_MAX;
 use crate::{
     checks::Checks,
     job::{Job, duplicate_proof::ProofCheck},

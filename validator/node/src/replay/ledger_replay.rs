@@ -5,7 +5,7 @@
 //! (protocol/tower.md#switching). They also hold the earlier run's votes that landed. If those are newer than the tower
 //! file, the file is stale, and none of them may be cast a second time.
 
-use super::slots::BankForks;
+use super::bank_forks::BankForks;
 use crate::job::load::last_shred;
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,10 +1,10 @@
 //! Replay: turns entry batches into frozen banks, with one job at a time for each slot. It owns the forks, so our own
 //! blocks and dumps go through it too.
 
+pub(crate) mod bank_forks;
 pub(crate) mod duplicate_proofs;
 pub(crate) mod ledger_replay;
 pub(crate) mod progress;
-pub(crate) mod slots;
 #[cfg(test)]
 mod tests;
 
@@ -17,9 +17,9 @@ use crate::{
     ports::Event,
     storage::Ids,
 };
+use bank_forks::{BankForks, Block};
 use bytes::Bytes;
 use progress::{Arrival, Contents, Frozen, NewBlock, Replaying, Stage};
-use slots::{BankForks, Block};
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::{FrozenBlock, Ledger, SlotMeta};
 use sundog_turbine::Turbine;

@@ -1,7 +1,7 @@
 //! Replay and the forks, without a node.
 
 use super::{
-    slots::{SLOTS_MAX, WAITING_BYTES_MAX},
+    bank_forks::{SLOTS_MAX, WAITING_BYTES_MAX},
     *,
 };
 use crate::fixture::{Fixture, empty_block};

@@ -7,7 +7,7 @@ use crate::{
     job::Job,
     outbox::Outbox,
     ports::Event,
-    replay::{progress::Frozen, slots::BankForks},
+    replay::{bank_forks::BankForks, progress::Frozen},
 };
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_runtime::Bank;

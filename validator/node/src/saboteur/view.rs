@@ -1,6 +1,6 @@
 //! What the saboteur may read of the node.
 
-use crate::{config::Config, replay::slots::BankForks, roots::schedules::Schedules};
+use crate::{config::Config, replay::bank_forks::BankForks, roots::schedules::Schedules};
 use sundog_types::{Now, Slot, peer::Peer};
 
 pub(crate) struct NodeView<'a> {

@@ -16,7 +16,7 @@ use super::{
     view::ClockView,
     waits::{Reason, Wait},
 };
-use crate::replay::slots::Block;
+use crate::replay::bank_forks::Block;
 use std::time::Duration;
 use sundog_types::{
     Now, Slot,

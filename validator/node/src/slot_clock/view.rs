@@ -1,6 +1,6 @@
 //! What the slot clock reads of the node.
 
-use crate::{config::Config, replay::slots::BankForks};
+use crate::{config::Config, replay::bank_forks::BankForks};
 use sundog_gossip::table::Table;
 use sundog_types::{Now, Slot, schedule::Leaders};
 

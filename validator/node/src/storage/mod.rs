@@ -3,7 +3,7 @@
 pub(crate) mod retention;
 mod shred_buffer;
 
-use crate::{ports::Effect, replay::slots::BankForks};
+use crate::{ports::Effect, replay::bank_forks::BankForks};
 use retention::RetainedBlocks;
 use shred_buffer::ShredBuffer;
 use std::{collections::BTreeMap, sync::Arc};

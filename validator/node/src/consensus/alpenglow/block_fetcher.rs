@@ -11,7 +11,7 @@ use crate::{
         ports::{Effect, Out},
     },
     producer::ports::Input as Produce,
-    replay::{Input as Replay, slots::Block},
+    replay::{Input as Replay, bank_forks::Block},
 };
 use std::{collections::BTreeSet, time::Duration};
 use sundog_runtime::{Bank, MarkerError};

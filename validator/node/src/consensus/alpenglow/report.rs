@@ -1,6 +1,6 @@
 //! Alpenglow's state as RPC clients see it.
 
-use crate::replay::slots::BankForks;
+use crate::replay::bank_forks::BankForks;
 use sundog_cheats::Timeline;
 use sundog_runtime::Bank;
 use sundog_types::{

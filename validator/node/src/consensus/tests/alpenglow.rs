@@ -1,7 +1,7 @@
 //! What certificates make an Alpenglow node build on and fetch. Agave tests the same situations.
 
 use super::*;
-use crate::replay::slots::Block;
+use crate::replay::bank_forks::Block;
 use sundog_types::alpenglow::{BlockRef, Certificate, Claim, Signature, Signers};
 
 fn block(slot: u64, version: u8) -> BlockRef {

@@ -6,7 +6,7 @@ use crate::{
         ports::{Dump, Out},
     },
     producer::ports::Input as Produce,
-    replay::{Input as Replay, slots::SLOTS_MAX},
+    replay::{Input as Replay, bank_forks::SLOTS_MAX},
 };
 use sundog_turbine::Input as Turbine;
 use sundog_types::{Hash, Slot, compact::CompactCollect};

@@ -8,8 +8,8 @@ use crate::{
     ports::Event,
     replay::{
         Input as Replay,
+        bank_forks::{Block, SLOTS_MAX},
         progress::Frozen,
-        slots::{Block, SLOTS_MAX},
     },
 };
 use std::collections::BTreeSet;

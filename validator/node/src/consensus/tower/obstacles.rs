@@ -7,7 +7,7 @@ use crate::{
         cluster_votes::Lag,
         obstacle::{Obstacle, waiting_for},
     },
-    replay::slots::Block,
+    replay::bank_forks::Block,
 };
 use std::time::Duration;
 use sundog_cheats::Timeline;

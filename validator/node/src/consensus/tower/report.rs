@@ -2,7 +2,7 @@
 
 pub(crate) use sundog_tower::Divergence;
 
-use crate::{consensus::obstacle::Obstacle, replay::slots::BankForks};
+use crate::{consensus::obstacle::Obstacle, replay::bank_forks::BankForks};
 use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_reports::telemetry::Cause;

@@ -700,7 +700,8 @@ pub(crate) mod tests {
             .await
             .expect("a free port");
         let address = listener.local_addr().expect("bound");
-        let limited = sundog_server::capped::LimitedListener::new(listener, 4, Duration::from_secs(9), Arc::default());
+        let limited =
+            sundog_server::limited_listener::LimitedListener::new(listener, 4, Duration::from_secs(9), Arc::default());
         let sources = sources(None, Faults::off());
         tokio::spawn(serve(limited, sources.clone(), Arc::new(sources), None, None));
         format!("http://{address}")

@@ -25,10 +25,10 @@ use sundog_reports::{
 };
 use sundog_rpc::rest::{Page, READY_PATH};
 use sundog_server::{
-    capped::LimitedListener,
     dashboard::{self, Site},
     http::{Routes, SUPERVISOR_PATH},
     http_server,
+    limited_listener::LimitedListener,
 };
 use sundog_types::{Signature, Slot, lock};
 

@@ -13,7 +13,7 @@ use sundog_net::faults::Faults;
 use sundog_os::clock::Clock;
 use sundog_rpc::Chain as _;
 use sundog_runtime::{Rules, chain::Chain};
-use sundog_server::capped::LimitedListener;
+use sundog_server::limited_listener::LimitedListener;
 use sundog_types::{Hash, Pubkey};
 
 /// The chain of a node that knows only its own identity.

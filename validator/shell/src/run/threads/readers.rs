@@ -18,7 +18,9 @@ use sundog_os::{
     kernel::{handles, priority},
 };
 use sundog_rpc::{Budget, Chain, Rpc};
-use sundog_server::{capped::LimitedListener, connection_limit::ConnectionLimit, http, served::Served, websocket};
+use sundog_server::{
+    connection_limit::ConnectionLimit, http, limited_listener::LimitedListener, served::Served, websocket,
+};
 use sundog_startup::config::Settings;
 use tokio::{
     runtime::{Builder, Handle, Runtime},

@@ -83,7 +83,9 @@ impl DelayQueue {
 }
 
 /// Starts the task that sends delayed packets. It ends once the last sender of the channel is dropped.
-pub(crate) fn start() -> mpsc::Sender<DelayedPacket> {
+///
+/// `on_overflow` is called for each packet that finds the queue full.
+pub(crate) fn start(on_overflow: impl Fn() + Send + 'static) -> mpsc::Sender<DelayedPacket> {
     let (sender, mut receiver) = mpsc::channel::<DelayedPacket>(WAITING_MAX);
     tokio::spawn(async move {
         let mut queue = DelayQueue::default();
@@ -101,7 +103,11 @@ pub(crate) fn start() -> mpsc::Sender<DelayedPacket> {
             };
             tokio::select! {
                 packet = receiver.recv() => match packet {
-                    Some(packet) => { queue.push(packet); }
+                    Some(packet) => {
+                        if !queue.push(packet) {
+                            on_overflow();
+                        }
+                    }
                     None => return,
                 },
                 () = sleep => {}
@@ -160,5 +166,31 @@ mod tests {
         assert!((0..WAITING_MAX).all(|_| queue.push(again())));
         assert!(!queue.push(again()));
         assert!(queue.pop_due(now).is_some() && queue.push(again()));
+    }
+
+    #[tokio::test]
+    async fn each_packet_that_a_full_queue_drops_is_reported() {
+        let (report, mut reports) = mpsc::unbounded_channel();
+        let queue = start(move || report.send(()).expect("the test listens"));
+        let first = packet(Instant::now() + Duration::from_secs(3_600), 1);
+        let Egress::Udp(socket) = &first.egress else {
+            panic!("it leaves over UDP")
+        };
+        for _ in 0..WAITING_MAX + 3 {
+            let packet = DelayedPacket {
+                due: first.due,
+                to: first.to,
+                bytes: first.bytes.clone(),
+                egress: Egress::Udp(Arc::clone(socket)),
+            };
+            assert!(queue.send(packet).await.is_ok());
+        }
+
+        drop(queue);
+        let mut dropped = 0;
+        while reports.recv().await.is_some() {
+            dropped += 1;
+        }
+        assert_eq!(dropped, 3);
     }
 }

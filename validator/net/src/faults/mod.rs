@@ -74,7 +74,7 @@ struct Injector {
     diversions: Mutex<Vec<Diversion>>,
     changed: watch::Sender<u64>,
     delay_queue: mpsc::Sender<DelayedPacket>,
-    injected: [AtomicU64; InjectedFault::COUNT],
+    injected: Arc<[AtomicU64; InjectedFault::COUNT]>,
 }
 
 /// What happens to an outgoing packet.
@@ -108,7 +108,11 @@ impl Faults {
     pub fn on(rules: &Rules) -> Result<Self, RulesError> {
         let table = Table::new(rules)?;
         let (changed, _) = watch::channel(rules.order);
-        let delay_queue = delay_queue::start();
+        let injected = Arc::<[AtomicU64; InjectedFault::COUNT]>::default();
+        let counts = Arc::clone(&injected);
+        let delay_queue = delay_queue::start(move || {
+            counts[InjectedFault::Overflowed as usize].fetch_add(1, Ordering::Relaxed);
+        });
         let node_faults = ArcSwap::from_pointee(rules.conduct.clone());
         Ok(Self(Some(Arc::new(Injector {
             table: ArcSwap::from_pointee(table),
@@ -116,7 +120,7 @@ impl Faults {
             diversions: Mutex::default(),
             changed,
             delay_queue,
-            injected: Default::default(),
+            injected,
         }))))
     }
 

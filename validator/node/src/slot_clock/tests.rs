@@ -13,16 +13,16 @@ struct Harness {
 
 impl Harness {
     fn new(limit: Option<u64>) -> Self {
-        let origin = Origin {
+        let anchor = ClockAnchor {
             slot: Slot::new(1),
             at: START,
         };
         Self {
             fixture: Fixture::with_genesis(&[1_000, 1_000], |genesis| genesis.slots_per_epoch = 64),
-            clock: SlotClock::new(origin, limit.map(Slot::new), SLOT),
+            clock: SlotClock::new(anchor, limit.map(Slot::new), SLOT),
             expected: Expected {
                 tip: Slot::ZERO,
-                open: origin.slot,
+                open: anchor.slot,
                 timeouts: None,
                 is_saving_slots: false,
                 awaits_hashes_since: None,
@@ -32,7 +32,7 @@ impl Harness {
 
     /// Lets this many slot times pass, and returns how long the clock has waited.
     fn pass(&mut self, running_slots: u32, stalled_slots: u32) -> Duration {
-        let passed = Passed {
+        let passed = Elapsed {
             running: SLOT * running_slots,
             stalled: SLOT * stalled_slots,
         };

@@ -125,7 +125,7 @@ impl SlotClock {
     }
 
     /// Whether the node may ask the others to wait for its slow block.
-    pub(crate) const fn sends_heartbeats(&self) -> bool {
+    pub(crate) fn sends_heartbeats(&self) -> bool {
         !self.overload.is_on()
     }
 

@@ -1,102 +1,200 @@
-//! Tells which faults can halt a cluster beyond what `heal` repairs.
+//! Predicts the harm that a fault command can do to a cluster, so that the user can be warned.
+//!
+//! Each check applies the command to a copy of the faults in force, and weighs the affected nodes by their stake. A
+//! command that the network would refuse carries no risk.
 
 use crate::{Act, Fault, FaultCommand, File, Flaw, Network, NodeFault, Withheld};
+use std::collections::BTreeMap;
 use sundog_types::ConsensusKind;
+
+/// One of two duplicate blocks is duplicate-confirmed once more than this share of the stake has voted for it.
+const DUPLICATE_CONFIRMED_PERCENT: u128 = 52;
 
 impl Network {
     /// Under Alpenglow, a warning if `verb` gives Byzantine validators a fifth of the stake or more.
     #[must_use]
     pub fn byzantine_risk(&self, verb: &FaultCommand, stakes: &[u64]) -> Option<String> {
-        let is_byzantine = |one: &NodeFault| one.fault.is_lie() || one.fault == Fault::Diverge;
-        let mut after = self.clone();
-        if !matches!(verb, FaultCommand::Fault(new) if is_byzantine(new)) || after.apply(verb, stakes.len()).is_err() {
+        let FaultCommand::Fault(new) = verb else { return None };
+        if !is_byzantine(&new.fault) {
             return None;
         }
-        let lies = |node: &usize| after.faults.iter().any(|one| one.node == *node && is_byzantine(one));
-        let byzantine: u128 = (0..stakes.len())
-            .filter(lies)
-            .map(|node| u128::from(stakes[node]))
-            .sum();
-        let total: u128 = stakes.iter().map(|stake| u128::from(*stake)).sum();
-        let percent = byzantine * 100 / total.max(1);
+        let after = self.with_applied(verb, stakes.len())?;
+
+        // A Byzantine validator counts whether or not it is running.
+        let cluster = Cluster::new(stakes.iter().map(|stake| (*stake, true)));
+        let byzantine_stake = cluster.stake_where(|node| after.has_fault_where(node.index, is_byzantine));
         let limit = ConsensusKind::Alpenglow.byzantine_limit();
-        limit.is_met(byzantine, total).then(|| {
-            format!(
-                "`{verb}` makes {percent} % of the stake Byzantine, and Alpenglow's guarantees hold only below {limit}"
-            )
-        })
+        if !limit.is_met(byzantine_stake, cluster.total_stake) {
+            return None;
+        }
+
+        let percent = byzantine_stake * 100 / cluster.total_stake.max(1);
+        Some(format!(
+            "`{verb}` makes {percent} % of the stake Byzantine, and Alpenglow's guarantees hold only below {limit}"
+        ))
     }
 
     /// Whether `verb` leaves no connected supermajority of voters. `stakes` is as for [`Self::halt_risk`].
     #[must_use]
     pub fn stops_rooting(&self, verb: &FaultCommand, stakes: &[(u64, bool)]) -> bool {
-        let mut after = self.clone();
-        if !verb.lasts() || after.apply(verb, stakes.len()).is_err() {
+        if !verb.lasts() {
             return false;
         }
-        let mut groups = std::collections::BTreeMap::<_, u128>::new();
-        for (node, (stake, runs)) in stakes.iter().enumerate() {
-            let is_stopped =
-                matches!(verb, FaultCommand::Act(target, _) if *target == node) || after.has(node, Fault::FullDisk);
-            if *runs && !is_stopped && !after.has(node, Fault::Withhold { what: Withheld::Votes }) {
-                *groups.entry(after.group_of(node)).or_default() += u128::from(*stake);
+        let Some(after) = self.with_applied(verb, stakes.len()) else {
+            return false;
+        };
+
+        let cluster = Cluster::new(stakes.iter().copied());
+        let mut voting_stake_by_group = BTreeMap::<_, u128>::new();
+        for node in &cluster.nodes {
+            // Every action that lasts takes its target down: it kills, stops or pauses the node, or cuts its power.
+            let is_taken_down = matches!(verb, FaultCommand::Act(target, _) if *target == node.index);
+            let is_up = node.is_running && !is_taken_down && !after.has(node.index, Fault::FullDisk);
+            let withholds_votes = after.has(node.index, Fault::Withhold { what: Withheld::Votes });
+            if is_up && !withholds_votes {
+                *voting_stake_by_group.entry(after.group_of(node.index)).or_default() += node.stake;
             }
         }
-        let total: u128 = stakes.iter().map(|(stake, _)| u128::from(*stake)).sum();
-        !groups
+
+        let quorum = ConsensusKind::Tower.quorum();
+        !voting_stake_by_group
             .values()
-            .any(|stake| ConsensusKind::Tower.quorum().is_met(*stake, total))
+            .any(|stake| quorum.is_met(*stake, cluster.total_stake))
     }
 
-    /// A warning if `verb`, on top of these faults, can halt a cluster with these stakes for good. `stakes` pairs each
-    /// node's stake with whether the node is running.
+    /// A warning if `verb`, on top of these faults, can halt a cluster with these stakes beyond what `heal` repairs.
+    /// `stakes` pairs each node's stake with whether the node is running.
     #[must_use]
     pub fn halt_risk(&self, verb: &FaultCommand, stakes: &[(u64, bool)]) -> Option<String> {
-        let mut after = self.clone();
-        after.apply(verb, stakes.len()).ok()?;
-        let total: u128 = stakes.iter().map(|(stake, _)| u128::from(*stake)).sum();
-        let stake_of = |counts: &dyn Fn(usize) -> bool| -> u128 {
-            (0..stakes.len())
-                .filter(|node| counts(*node))
-                .map(|node| u128::from(stakes[node].0))
-                .sum()
-        };
-        let strays = |fault: &Fault| match fault {
-            Fault::Spoil { how } => *how != Flaw::Erasure,
-            fault => *fault == Fault::Diverge,
-        };
-        let why = match verb {
+        let after = self.with_applied(verb, stakes.len())?;
+        let cluster = Cluster::new(stakes.iter().copied());
+
+        let reason = match verb {
             FaultCommand::Fault(NodeFault {
                 node: leader,
                 fault: Fault::Equivocate { to },
-            }) => {
-                let every_other = (0..stakes.len()).filter(|node| node != leader).step_by(2).collect();
-                let second = if to.is_empty() { &every_other } else { to };
-                let side = |gets_second| stake_of(&|node| stakes[node].1 && second.contains(&node) == gets_second);
-                if side(true).max(side(false)) * 100 <= total * 52 && stakes[*leader].0 > 0 {
-                    "neither block can reach the 52 % of stake needed to be duplicate-confirmed"
-                } else if u128::from(stakes[*leader].0) * 3 >= total {
-                    "a third of the stake or more may stay locked on a duplicate block"
-                } else {
-                    return None;
-                }
-            }
-            FaultCommand::Fault(new) if strays(&new.fault) => {
-                let astray = stake_of(&|node| after.faults.iter().any(|one| one.node == node && strays(&one.fault)));
-                (astray * 3 >= total)
-                    .then_some("a third of the stake or more will vote for banks that the rest rejects")?
-            }
+            }) => cluster.equivocation_risk(*leader, to),
+            FaultCommand::Fault(new) if votes_for_rejected_banks(&new.fault) => cluster.rejected_bank_risk(&after),
             FaultCommand::Act(
                 node,
                 Act::Lose {
                     what: File::Tower | File::Votes,
                 },
-            ) if u128::from(stakes[*node].0) * 3 >= total => {
-                "a third of the stake or more will refuse to vote without its tower"
-            }
-            _ => return None,
+            ) => cluster.lost_tower_risk(*node),
+            _ => None,
         };
-        Some(format!("`{verb}` can halt the cluster permanently: {why}"))
+        reason.map(|reason| format!("`{verb}` can halt the cluster permanently: {reason}"))
+    }
+
+    /// A copy of these faults with `verb` applied. `None` if the command is refused.
+    fn with_applied(&self, verb: &FaultCommand, nodes: usize) -> Option<Self> {
+        let mut after = self.clone();
+        after.apply(verb, nodes).ok()?;
+        Some(after)
+    }
+
+    fn has_fault_where(&self, node: usize, predicate: impl Fn(&Fault) -> bool) -> bool {
+        self.faults
+            .iter()
+            .any(|active| active.node == node && predicate(&active.fault))
+    }
+}
+
+/// The nodes of a cluster and their stakes. Each `_risk` method returns the reason why the cluster can halt, if it can.
+struct Cluster {
+    nodes: Vec<Node>,
+    total_stake: u128,
+}
+
+struct Node {
+    index: usize,
+    stake: u128,
+    is_running: bool,
+}
+
+impl Cluster {
+    /// Takes each node's stake, and whether the node is running.
+    fn new(stakes: impl Iterator<Item = (u64, bool)>) -> Self {
+        let nodes: Vec<Node> = stakes
+            .enumerate()
+            .map(|(index, (stake, is_running))| Node {
+                index,
+                stake: stake.into(),
+                is_running,
+            })
+            .collect();
+        let total_stake = nodes.iter().map(|node| node.stake).sum();
+        Self { nodes, total_stake }
+    }
+
+    /// The risk when `leader` sends a second block to the nodes in `to`, or to every second peer if `to` is empty.
+    fn equivocation_risk(&self, leader: usize, to: &[usize]) -> Option<&'static str> {
+        let second_block_receivers: Vec<usize> = if to.is_empty() {
+            let peers = (0..self.nodes.len()).filter(|node| *node != leader);
+            peers.step_by(2).collect()
+        } else {
+            to.to_vec()
+        };
+        let gets_second_block = |node: &Node| second_block_receivers.contains(&node.index);
+        let first_block_stake = self.stake_where(|node| node.is_running && !gets_second_block(node));
+        let second_block_stake = self.stake_where(|node| node.is_running && gets_second_block(node));
+        let can_confirm_either =
+            first_block_stake.max(second_block_stake) * 100 > self.total_stake * DUPLICATE_CONFIRMED_PERCENT;
+
+        // An unstaked node has no leader slots, so it never produces the two blocks.
+        let leader_stake = self.nodes[leader].stake;
+        if leader_stake > 0 && !can_confirm_either {
+            return Some("neither block can reach the 52 % of stake needed to be duplicate-confirmed");
+        }
+        if self.blocks_supermajority(leader_stake) {
+            return Some("a third of the stake or more may stay locked on a duplicate block");
+        }
+        None
+    }
+
+    /// The risk from all nodes whose faults in `network` make them vote for banks that the others reject.
+    fn rejected_bank_risk(&self, network: &Network) -> Option<&'static str> {
+        let faulty_stake = self.stake_where(|node| network.has_fault_where(node.index, votes_for_rejected_banks));
+        if self.blocks_supermajority(faulty_stake) {
+            return Some("a third of the stake or more will vote for banks that the rest rejects");
+        }
+        None
+    }
+
+    /// The risk when a node loses its tower file, or the latest votes in it.
+    fn lost_tower_risk(&self, node: usize) -> Option<&'static str> {
+        if self.blocks_supermajority(self.nodes[node].stake) {
+            return Some("a third of the stake or more will refuse to vote without its tower");
+        }
+        None
+    }
+
+    /// Whether `stake` is at least a third of the total, so that the rest cannot exceed two thirds.
+    const fn blocks_supermajority(&self, stake: u128) -> bool {
+        stake * 3 >= self.total_stake
+    }
+
+    fn stake_where(&self, predicate: impl Fn(&Node) -> bool) -> u128 {
+        self.nodes
+            .iter()
+            .filter(|node| predicate(node))
+            .map(|node| node.stake)
+            .sum()
+    }
+}
+
+/// Whether a node with this fault signs duplicate or invalid blocks, or computes divergent bank hashes.
+fn is_byzantine(fault: &Fault) -> bool {
+    fault.is_lie() || *fault == Fault::Diverge
+}
+
+/// Whether a node with this fault votes for banks that correct nodes reject.
+fn votes_for_rejected_banks(fault: &Fault) -> bool {
+    match fault {
+        // Bad coding shreds leave the block's entries valid.
+        Fault::Spoil { how } => *how != Flaw::Erasure,
+        Fault::Diverge => true,
+        _ => false,
     }
 }
 

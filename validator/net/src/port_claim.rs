@@ -26,6 +26,8 @@ const BLOCK_PORTS: u16 = PORTS + 1;
 const LOWEST_PORT: u16 = 10_000;
 /// Where the ephemeral range starts on Linux, unless the machine is configured otherwise.
 const EPHEMERAL_START: u16 = 32_768;
+/// The machine's own ephemeral range is used only if it leaves this many blocks below it.
+const BLOCKS_MIN: u16 = 100;
 /// The range that the machine is configured with: two numbers, first and last.
 const EPHEMERAL_RANGE_FILE: &str = "/proc/sys/net/ipv4/ip_local_port_range";
 
@@ -38,7 +40,7 @@ pub struct PortClaim {
 }
 
 impl PortClaim {
-    /// Claims ports that are free for UDP and TCP, the first at a position that `start` picks.
+    /// Claims a block of ports that are free for UDP and TCP. The search begins at block `start`, and wraps around.
     ///
     /// # Errors
     /// If there are none.
@@ -104,7 +106,7 @@ impl PortClaim {
 /// as good as any.
 fn ephemeral_start(file: &str) -> u16 {
     let low = file.split_whitespace().next().and_then(|low| low.parse().ok());
-    low.filter(|low| *low >= LOWEST_PORT + 100 * BLOCK_PORTS)
+    low.filter(|low| *low >= LOWEST_PORT + BLOCKS_MIN * BLOCK_PORTS)
         .unwrap_or(EPHEMERAL_START)
 }
 

@@ -11,7 +11,9 @@ use std::{
 
 /// The buffers that each UDP socket asks for, so that a burst of shreds survives a busy moment.
 const BUFFER_BYTES: usize = 4 << 20;
-/// The setting that caps them.
+/// How many buffer sizes are tried, each half of the one before.
+const BUFFER_ATTEMPTS_MAX: u32 = 6;
+/// The system setting that caps the buffers.
 const BUFFER_SYSCTL: &str = if cfg!(target_os = "macos") {
     "kern.ipc.maxsockbuf"
 } else {
@@ -249,7 +251,8 @@ impl Service {
         self.udp.is_some() || self.tcp.is_some()
     }
 
-    /// Binding is the only test for a free port that cannot race with another node in the same range.
+    /// Binds the first free port in a range, and returns it. Binding is the only test for a free port that cannot race
+    /// with another node in the same range.
     fn bind_within(&mut self, ip: IpAddr, range: &Range<u16>) -> anyhow::Result<u16> {
         for port in range.clone() {
             match self.bind(ip, port) {
@@ -265,7 +268,7 @@ impl Service {
         )
     }
 
-    /// Returns the port that it got.
+    /// Binds `port`, or any free port if that is 0, and returns the port that it got.
     fn bind(&mut self, ip: IpAddr, port: u16) -> anyhow::Result<u16> {
         let at = SocketAddr::new(self.own_address.unwrap_or(ip), port);
         let bound = match self.transport {
@@ -325,7 +328,7 @@ fn explain_bind_error(error: std::io::Error, at: SocketAddr, key: &str) -> anyho
 pub fn enlarge_buffers(socket: &UdpSocket) -> std::io::Result<usize> {
     let socket = socket2::SockRef::from(socket);
     // Linux clamps a request that is too large. macOS refuses it, and its default send buffer holds seven shreds.
-    let sizes = || (0..6).map(|halvings| BUFFER_BYTES >> halvings);
+    let sizes = || (0..BUFFER_ATTEMPTS_MAX).map(|halvings| BUFFER_BYTES >> halvings);
     let _ = sizes().any(|bytes| socket.set_recv_buffer_size(bytes).is_ok());
     let _ = sizes().any(|bytes| socket.set_send_buffer_size(bytes).is_ok());
     socket.recv_buffer_size()

@@ -61,7 +61,7 @@ sundog_types::reasons! {
     }
 }
 
-/// Diversions that wait for the node's thread. Further ones are refused.
+/// The most diversions that may wait for the node's thread. A diversion is an order to lose or delay one transaction.
 const DIVERSIONS_MAX: usize = 4_096;
 
 /// A node's fault injector. All clones share it.
@@ -72,6 +72,7 @@ struct Injector {
     table: ArcSwap<Table>,
     node_faults: ArcSwap<NodeFaults>,
     diversions: Mutex<Vec<Diversion>>,
+    /// Announces the sequence number of each new set of rules.
     changed: watch::Sender<u64>,
     delay_queue: mpsc::Sender<DelayedPacket>,
     injected: Arc<[AtomicU64; InjectedFault::COUNT]>,
@@ -245,9 +246,10 @@ impl Faults {
         self.refuses(|table| table.blocks_identity(flow, peer))
     }
 
-    fn refuses(&self, cuts: impl Fn(&Table) -> bool) -> bool {
+    /// Whether the rules in force block a TCP connection, as `is_blocked` decides. A refusal is counted.
+    fn refuses(&self, is_blocked: impl Fn(&Table) -> bool) -> bool {
         let Some(injector) = &self.0 else { return false };
-        let refused = cuts(&injector.table.load());
+        let refused = is_blocked(&injector.table.load());
         if refused {
             injector.count(InjectedFault::Cut);
         }

@@ -16,6 +16,7 @@ const BACKLOG_MAX: Duration = Duration::from_secs(1);
 
 /// Rules by address and by identity.
 pub(crate) struct Table {
+    /// The sequence number of the rules.
     order: u64,
     by_address: HashMap<SocketAddr, usize>,
     by_identity: HashMap<Pubkey, usize>,
@@ -59,6 +60,7 @@ fn canonical(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }
 
+/// Returns true with a probability of `percent`.
 fn by_chance(percent: f64) -> bool {
     percent > 0.0 && rand::random::<f64>() * 100.0 < percent
 }

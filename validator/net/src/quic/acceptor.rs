@@ -140,6 +140,7 @@ impl Acceptor {
         let Some(bucket) = self.admit_or_close(connection, id, peer) else {
             return;
         };
+        // The registry revokes the lease when the `max-peers` limit evicts this peer.
         let Some(lease) = self.port.lease_or_close(&peer, connection) else {
             return;
         };

@@ -1,6 +1,7 @@
 //! The cache of outgoing connections. It does no I/O: it tells the dialer what to send, open and close.
 //!
-//! A link is the cache's entry for one peer. It outlives its connections, so that it can remember a backoff.
+//! A link is the cache's entry for one peer. It outlives its connections, so that it can remember a backoff. A
+//! *warm* link is dialed before it is needed, and stays open even when it is unused.
 //!
 //! ```text
 //!           send, or warm               handshake done
@@ -36,6 +37,7 @@ pub(super) struct ConnectionCache<C> {
     links: HashMap<LinkKey, Link<C>>,
     /// The number of messages in the queues of all links.
     queued: usize,
+    /// The number of the latest dial. Attempts are numbered across all links.
     last_attempt: u64,
 }
 

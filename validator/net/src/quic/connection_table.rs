@@ -91,7 +91,7 @@ struct Session<C> {
     peer_type: PeerType,
     connection: C,
     /// Its key in [`ConnectionTable::idle`], or `None` while it is busy.
-    idle_since: Option<u64>,
+    idle_key: Option<u64>,
 }
 
 #[derive(Default)]
@@ -166,15 +166,15 @@ impl<C> ConnectionTable<C> {
             None
         };
 
-        let now = self.next_sequence();
+        let idle_key = self.next_sequence();
         if let Some(entry) = self.entries.get_mut(&id) {
             entry.session = Some(Session {
                 identity,
                 peer_type,
                 connection,
-                idle_since: Some(now),
+                idle_key: Some(idle_key),
             });
-            self.idle.insert(now, id);
+            self.idle.insert(idle_key, id);
             self.unstaked += usize::from(is_unstaked);
         }
 
@@ -188,17 +188,17 @@ impl<C> ConnectionTable<C> {
 
     /// Records what an admitted connection is doing.
     pub(crate) fn set_activity(&mut self, id: EntryId, activity: Activity) {
-        let now = self.next_sequence();
+        let idle_key = self.next_sequence();
         let Some(session) = self.entries.get_mut(&id).and_then(|entry| entry.session.as_mut()) else {
             return;
         };
 
-        if let Some(since) = session.idle_since.take() {
-            self.idle.remove(&since);
+        if let Some(old_key) = session.idle_key.take() {
+            self.idle.remove(&old_key);
         }
         if activity == Activity::Idle {
-            session.idle_since = Some(now);
-            self.idle.insert(now, id);
+            session.idle_key = Some(idle_key);
+            self.idle.insert(idle_key, id);
         }
     }
 
@@ -213,8 +213,8 @@ impl<C> ConnectionTable<C> {
         }
 
         let session = session?;
-        if let Some(since) = session.idle_since {
-            self.idle.remove(&since);
+        if let Some(old_key) = session.idle_key {
+            self.idle.remove(&old_key);
         }
         self.unstaked -= usize::from(session.peer_type == PeerType::Unstaked);
 

@@ -76,12 +76,14 @@ impl DatagramSender {
         }
     }
 
+    /// Drops the stale datagrams from the backlog, and takes the next one to send.
     fn next(&self) -> Option<Bytes> {
         let mut backlog = lock(&self.backlog);
         self.traffic.lose(SendFailure::SlowPeer, backlog.drop_stale(self.now()));
         backlog.pop()
     }
 
+    /// The backlog's clock, which starts when the connection opens.
     fn now(&self) -> Now {
         Now::default().after(self.opened.elapsed())
     }

@@ -2,6 +2,9 @@
 //!
 //! A shred goes from [`Dialer::send`] or [`Dialer::send_if_open`] through the connection cache to
 //! `DatagramSender::send_datagram`.
+//!
+//! A *warm* peer is one whose connection is opened before it is needed, and kept open. Each connection holds a *lease*
+//! from the peer registry, which is its permission to stay open under the `max-peers` limit.
 
 use super::{
     CloseReason, Port, Protocol,
@@ -300,6 +303,7 @@ impl Dialer {
         }
     }
 
+    /// Closes a connection that the cache has evicted or no longer wants.
     fn prune(&self, connection: &Connection) {
         self.port.traffic.end(Ended::Pruned);
         CloseReason::Pruned.close(self.port.protocol, connection);

@@ -95,7 +95,8 @@ impl Port {
         self.registry.as_deref()
     }
 
-    /// Gets a lease for a new connection, or closes the connection if the peer limit excludes its peer.
+    /// Gets a new connection's lease, which is its permission to stay open. Closes the connection instead if the peer
+    /// limit excludes its peer.
     pub(super) fn lease_or_close(&self, peer: &Pubkey, connection: &Connection) -> Option<Lease> {
         let lease = self.lease(peer);
         if lease.is_none() {
@@ -111,7 +112,7 @@ impl Port {
         };
         match self.protocol {
             Protocol::Turbine => registry.admit(registry.now(), peer),
-            Protocol::Tpu => Some(registry.follow(peer)),
+            Protocol::Tpu => Some(registry.tpu_lease(peer)),
             // Alpenglow's votes must reach every validator, and have no other transport.
             Protocol::Votes => Some(Lease::default()),
         }

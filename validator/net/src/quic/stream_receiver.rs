@@ -35,7 +35,7 @@ pub(super) async fn receive(inbound: &Inbound<'_>, throttle: &Throttle) {
         bundle_messages: Vec::new(),
     };
     loop {
-        streams.follow_rtt();
+        streams.adapt_limit_to_rtt();
         let Some(first) = streams.next().await else { return };
 
         inbound.set_activity(Activity::Busy);
@@ -82,7 +82,7 @@ impl<'a> Streams<'a> {
 
     /// Lets a distant peer open more streams, so that it can send as fast as a nearby one. The connection's receive
     /// window still bounds their bytes.
-    fn follow_rtt(&mut self) {
+    fn adapt_limit_to_rtt(&mut self) {
         let limit = streams_for(self.connection.rtt());
         if limit != self.limit {
             self.limit = limit;
@@ -118,6 +118,7 @@ impl<'a> Streams<'a> {
     }
 }
 
+/// How many streams a peer with this round trip may have open.
 fn streams_for(rtt: Duration) -> u32 {
     let steps = rtt.as_micros().div_ceil(RTT_STEP.as_micros());
     STREAMS_MAX * steps.clamp(1, RTT_STEPS_MAX.into()) as u32

@@ -1,7 +1,8 @@
 //! The peers that may have connections with this node.
 //!
-//! Each connection holds a [`Lease`] on its peer's membership. Removing the member revokes all of its leases, and
-//! dropping the last lease ends the membership, so neither side has to find the other.
+//! Such a peer is a *member*. Each of its connections holds a [`Lease`], which is its permission to stay open. Removing
+//! the member revokes all of its leases, and dropping the last lease ends the membership, so neither side has to find
+//! the other.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -46,7 +47,7 @@ struct Member {
     /// How long the peer stays a member while we dial it. `None` once it has had a connection.
     reserved_until: Option<Now>,
     used_at: Now,
-    /// Whether it was used since the last review. A flag spares each shred a look at the clock.
+    /// Whether it was used since the last sweep. A flag spares each shred a look at the clock.
     is_used: bool,
 }
 
@@ -113,7 +114,7 @@ impl Admission {
     }
 
     /// A lease that ends with a peer's membership, or never if the peer is not a member.
-    pub(crate) fn follow(&self, identity: &Pubkey) -> Lease {
+    pub(crate) fn tpu_lease(&self, identity: &Pubkey) -> Lease {
         Lease(
             self.members
                 .get(identity)
@@ -136,7 +137,7 @@ impl Admission {
     }
 
     /// Timestamps the recent uses, and returns the members that have lost their connections or never got one.
-    pub(crate) fn review(&mut self, now: Now) -> Vec<Pubkey> {
+    pub(crate) fn sweep(&mut self, now: Now) -> Vec<Pubkey> {
         let mut lost = Vec::new();
         for (identity, member) in &mut self.members {
             if std::mem::take(&mut member.is_used) {

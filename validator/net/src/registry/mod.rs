@@ -6,8 +6,11 @@
 //!                            +--------------+
 //! ```
 //!
-//! The network threads write it, and readers never involve the node's thread. Without a limit, no packet touches it:
-//! a connection reports when it opens, and at most once a second after that.
+//! An *admitted* peer is one that counts toward the limit, because it has a Turbine connection or we are about to dial
+//! it. Each connection holds a *lease*, its permission to stay open, which is revoked when its peer is evicted.
+//!
+//! The network threads update the registry, and reading it never involves the node's thread. Without a limit, no packet
+//! touches it: a connection reports when it opens, and at most once a second after that.
 
 mod admission;
 #[cfg(test)]
@@ -60,6 +63,7 @@ struct Entry {
     /// Its `last_seen` also counts shreds.
     peer: Peer,
     latest_slot: Option<Slot>,
+    /// When the peer was last evicted, lost its connections, or failed to connect.
     lost_at: Option<Now>,
 }
 
@@ -125,8 +129,8 @@ impl PeerRegistry {
         }
     }
 
-    /// Every peer, by identity. `number` converts a ledger slot to the number that the reader knows it by.
-    pub fn list(&self, now: Now, number: &dyn Fn(Slot) -> Slot) -> PeerList {
+    /// Every peer, by identity. `client_slot` converts a ledger slot to the slot number that clients see.
+    pub fn list(&self, now: Now, client_slot: &dyn Fn(Slot) -> Slot) -> PeerList {
         let connected = lock(&self.admission).connected();
         let mut entries: Vec<Entry> = self.peers.iter().map(|entry| *entry).collect();
         entries.compact_sort_by_key(|entry| entry.peer.identity);
@@ -134,7 +138,7 @@ impl PeerRegistry {
         let mut peers = Vec::new();
         for Entry { peer, latest_slot, .. } in entries {
             let mut facts = PeerFacts::from(&peer);
-            facts.latest_slot = latest_slot.map(|slot| number(slot).get());
+            facts.latest_slot = latest_slot.map(|slot| client_slot(slot).get());
             facts.last_heard_ms_ago = now.since(peer.last_seen).as_millis().try_into().ok();
             facts.connected = connected.contains(&peer.identity);
             peers.push(facts);
@@ -188,11 +192,11 @@ impl PeerRegistry {
     }
 
     /// The lease of a TPU connection. Under a limit, it ends when an admitted peer is lost. Clients are not affected.
-    pub(crate) fn follow(&self, identity: &Pubkey) -> Lease {
+    pub(crate) fn tpu_lease(&self, identity: &Pubkey) -> Lease {
         if self.max_peers.is_none() {
             Lease::default()
         } else {
-            lock(&self.admission).follow(identity)
+            lock(&self.admission).tpu_lease(identity)
         }
     }
 
@@ -201,7 +205,7 @@ impl PeerRegistry {
         self.max_peers.is_none() || lock(&self.admission).contains(identity)
     }
 
-    /// Whether a shred may go to a peer over QUIC. If so, the peer is not idle.
+    /// Whether a shred may go to a peer over QUIC. If so, this counts as a use, which keeps the peer from becoming idle.
     pub(crate) fn try_send(&self, identity: &Pubkey) -> bool {
         self.max_peers.is_none() || lock(&self.admission).mark_used(identity)
     }
@@ -231,7 +235,7 @@ impl PeerRegistry {
     /// Locks the admitted peers, and removes those whose connections have ended.
     fn current_admission(&self, now: Now) -> MutexGuard<'_, Admission> {
         let mut admission = lock(&self.admission);
-        for identity in admission.review(now) {
+        for identity in admission.sweep(now) {
             self.evict(now, &mut admission, &identity);
         }
         admission

@@ -124,7 +124,7 @@ fn dialing_prefers_entrypoints_and_stake_and_skips_failed_peers() {
 fn only_a_higher_ranked_peer_evicts_the_lowest_one_at_the_peer_limit() {
     let registry = registry(Some(2));
     let [low, low_again, high] = [3, 3, 5].map(|number| registry.admit(START, &id(number)).expect("there is room"));
-    let [tpu, client] = [3, 9].map(|number| registry.follow(&id(number)));
+    let [tpu, client] = [3, 9].map(|number| registry.tpu_lease(&id(number)));
     assert!(registry.admit(START, &id(2)).is_none(), "it has less stake");
     assert!((6..1_000).all(|unknown| registry.admit(START, &id(unknown)).is_none()));
 

@@ -59,7 +59,8 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// Bytes that all links together may have queued for sending: four links' worth. Beyond it, the link with the most
 /// queued bytes is cut.
 const QUEUED_BYTES_MAX: usize = 256 << 20;
-/// Links that this node has opened or is opening: twice what the machine keeps. Each may have a large frame arriving.
+/// Links that this node has opened or is opening: twice as many as the state machine keeps. Each may have a large
+/// frame arriving.
 const DIALED_MAX: usize = 16;
 
 /// The limits of the bulk sync transport.
@@ -67,8 +68,8 @@ const DIALED_MAX: usize = 16;
 pub struct SyncLimits {
     /// The largest body of a frame, in bytes.
     pub frame_bytes_max: usize,
-    /// Connections accepted from one address (IPv6: from one /64 network). One more is let in, so that the machine can
-    /// tell it why it is refused; further ones are closed before TLS.
+    /// Connections accepted from one address (IPv6: from one /64 network). One more is let in, so that the state machine
+    /// can tell it why it is refused; further ones are closed before TLS.
     pub per_address_max: usize,
     /// Connections accepted at a time. A few more are let in to be told why they are refused, as above.
     pub links_max: usize,
@@ -109,6 +110,7 @@ pub struct SyncNet {
     links: Mutex<BTreeMap<LinkId, Handle>>,
     next_link_id: AtomicU64,
     connection_limit: Arc<ConnectionLimit>,
+    /// One permit for each link that this node may dial.
     dials: Arc<Semaphore>,
     /// The memory budget for large frames that arrive on accepted links.
     frame_memory: Arc<Semaphore>,
@@ -241,6 +243,7 @@ impl SyncNet {
             .await;
     }
 
+    /// Dials a peer and authenticates it. The permit counts the link toward [`DIALED_MAX`] until it is dropped.
     async fn connect(
         &self,
         expect: Pubkey,

@@ -53,7 +53,7 @@ pub struct PlaybackSummary {
     pub ending: Ending,
 }
 
-/// Stands in for the world around the node.
+/// Carries out the node's effects in place of its threads and its disk.
 #[derive(Default)]
 struct Player {
     store: Arc<MemoryStore>,
@@ -64,7 +64,7 @@ struct Player {
     results: BTreeMap<u64, Done>,
     summary: PlaybackSummary,
     /// Whether another build made the recording.
-    is_foreign: bool,
+    is_from_other_build: bool,
 }
 
 /// Where a debugger stops.
@@ -81,7 +81,7 @@ fn replay_breakpoint(slot: Slot) {
 pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyhow::Result<PlaybackSummary> {
     let mut reader = Reader::open(path)?;
     let mut player = Player {
-        is_foreign: reader.build != *this_build,
+        is_from_other_build: reader.build != *this_build,
         ..Player::default()
     };
     player.summary.build = reader.build.clone();
@@ -89,8 +89,10 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
     let start = reader.read_start(|row| Ok(player.store.commit(&Batch { writes: vec![row] }, true)?))?;
     let Some(start) = start else { return Ok(player.summary) };
 
-    let started = start.now.into();
+    let started_at = start.now.into();
     let mut boot = start.boot(Arc::new(MemoizingStore(Arc::<MemoryStore>::clone(&player.store))))?;
+
+    // Further boot settings may follow the start, each in a record of its own.
     let mut record = reader.read()?;
     loop {
         match record {
@@ -102,7 +104,7 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
     }
 
     let signer = boot.signer();
-    let (node, mut effects) = boot.start(signer, started)?;
+    let (node, mut effects) = boot.start(signer, started_at)?;
     player.summary.root = node.bank_forks().root();
     player.verifier = Verifier::default().with_cheat_authority(node.bank_forks().root_bank().cheat_authority());
 
@@ -172,7 +174,7 @@ impl Player {
             return true;
         };
 
-        if !self.is_foreign {
+        if !self.is_from_other_build {
             reads::track(reads, step);
         } else if catch_unwind(AssertUnwindSafe(|| reads::track(reads, step))).is_err() {
             // Another build's inputs can answer requests that this node never made, which breaks its assertions.

@@ -23,6 +23,8 @@ use sundog_types::{Now, compact::CompactSort, store::Space};
 const DIRECTORY: &str = "recordings";
 /// How many recordings are kept, one for each start of the node. The oldest is removed first.
 const RECORDINGS_MAX: usize = 4;
+/// A fast level, because the node's thread does the compressing.
+const ZSTD_LEVEL: i32 = 1;
 
 /// The recordings in a ledger directory with the numbers of their starts, oldest first.
 #[must_use]
@@ -41,6 +43,7 @@ pub fn recordings(ledger: &Path) -> Vec<(u32, PathBuf)> {
 /// Records a node from its start. If the recording is full or cannot be written, it ends and the node goes on.
 #[derive(Default)]
 pub struct Writer {
+    /// `None` if nothing is being recorded.
     file: Option<zstd::Encoder<'static, File>>,
     bytes_max: u64,
     /// How many jobs the node has started.
@@ -132,7 +135,7 @@ impl Writer {
             match notice {
                 Notice::Paused => self.write(&Record::Pause),
                 Notice::Entrypoints(addresses) => self.write(&Record::Entrypoints(addresses.clone())),
-                // A replay parses the shreds itself, and its saboteur makes the others from the recorded faults.
+                // A replay parses the shreds itself, and derives the remaining notices from the recorded faults.
                 _ => {}
             }
         }
@@ -191,7 +194,7 @@ fn create(ledger: &Path, build: &Build) -> std::io::Result<zstd::Encoder<'static
     disk::flush_name(&path)?;
 
     header::write(&mut file, build)?;
-    zstd::Encoder::new(file, 1)
+    zstd::Encoder::new(file, ZSTD_LEVEL)
 }
 
 #[cfg(test)]

@@ -3,6 +3,9 @@
 //! quinn's controllers start slowly and shrink their window at every lost packet. Turbine sends in bursts and expects
 //! loss, so both habits delay blocks. This window starts fully open, and shrinks only if packets queue up in the
 //! network, or if more are lost than erasure coding can replace.
+//!
+//! The window is *open* while it has its maximum size. It is adjusted at the end of each *round*, a period in which
+//! acknowledgments are collected. A round's *queueing delay* is how far its lowest round trip exceeds that of the path.
 
 use quinn::congestion::{Controller, ControllerFactory};
 use quinn_proto::RttEstimator;
@@ -120,51 +123,63 @@ impl Window {
         }
     }
 
+    /// Opens the window if the route has changed, shrinks it if the link is full, and otherwise lets it grow.
     fn end_round(&mut self, round: Round, now: Instant, in_flight: u64) {
         let last_rtt = std::mem::replace(&mut self.last_rtt, round.rtt);
         self.path_rtt = self.path_rtt.min(round.rtt);
-        let queue = round.rtt - self.path_rtt;
+        let queueing_delay = round.rtt - self.path_rtt;
         let is_overloaded = std::mem::take(&mut self.is_overloaded);
+        let delay_before_shrinking = self.queue_to_drain.take();
+        let is_open = self.bytes == WINDOW_MAX;
+        let is_delayed = queueing_delay > QUEUE_MAX;
 
         // A route can change. The new one shows as a steady delay, or else as one that stays when we send less.
-        let is_open = self.bytes == WINDOW_MAX;
-        let is_steady = is_open && queue > QUEUE_MAX && round.rtt.abs_diff(last_rtt) < STEADY_MAX;
-        let has_persisted = self.queue_to_drain.take().is_some_and(|before| queue > before * 3 / 4);
-        if (is_steady || has_persisted) && !is_overloaded {
+        let is_steady = is_open && is_delayed && round.rtt.abs_diff(last_rtt) < STEADY_MAX;
+        let has_persisted = delay_before_shrinking.is_some_and(|before| queueing_delay > before * 3 / 4);
+        let is_new_route = is_steady || has_persisted;
+        if is_new_route && !is_overloaded {
             self.path_rtt = round.rtt;
             self.resize(WINDOW_MAX, now);
             return;
         }
 
-        // An open window waits for a second round, which tells a queue from a new route.
-        let is_queueing = queue > QUEUE_MAX && (!is_open || last_rtt > self.path_rtt + QUEUE_MAX);
+        // An open window waits for a second delayed round, which tells a queue from a new route.
+        let was_delayed = last_rtt > self.path_rtt + QUEUE_MAX;
+        let is_queueing = if is_open { is_delayed && was_delayed } else { is_delayed };
+        let is_link_full = is_queueing || is_overloaded;
+
         // A short queue keeps the link busy. Unless more than that is in flight, a smaller window would change nothing.
         let target_bytes = round
             .bytes_delivered_in(self.path_rtt + QUEUE_MAX / 2, now)
             .max(WINDOW_MIN);
-        if (is_queueing || is_overloaded) && in_flight > target_bytes {
-            self.queue_to_drain = if is_queueing { Some(queue) } else { None };
+        if is_link_full && in_flight > target_bytes {
+            self.queue_to_drain = if is_queueing { Some(queueing_delay) } else { None };
             self.limited_at = now;
             self.loss_sample = None;
-            tracing::debug!(?queue, bytes = target_bytes, "a link is full");
+            tracing::debug!(queue = ?queueing_delay, bytes = target_bytes, "a link is full");
             self.resize(target_bytes, now);
             return;
         }
 
         // A window that held nothing back in this round has no reason to grow.
-        if self.limited_at < round.began {
-            return;
+        if self.limited_at >= round.began {
+            self.resize(self.bytes + self.growth_bytes(round, last_rtt, now), now);
+        }
+    }
+
+    /// How much the window may grow after `round`: by half at most. `last_rtt` is that of the round before it.
+    fn growth_bytes(&self, round: Round, last_rtt: Duration, now: Instant) -> u64 {
+        let growth_max = self.bytes / 2;
+
+        // Two rounds with hardly any queue show that the link is faster than the window.
+        if round.rtt.max(last_rtt) < self.path_rtt + QUEUE_MAX / 5 {
+            return growth_max;
         }
 
-        // Growing by the room that is left in the queue is safe. Two rounds without any queue show a faster link.
-        let is_unqueued = round.rtt.max(last_rtt) < self.path_rtt + QUEUE_MAX / 5;
-        let room = round.bytes_delivered_in((QUEUE_MAX * 3 / 4).saturating_sub(queue), now);
-        let growth = if is_unqueued {
-            self.bytes / 2
-        } else {
-            room.min(self.bytes / 2)
-        };
-        self.resize(self.bytes + growth, now);
+        // Otherwise, add only as much as keeps the queueing delay within three quarters of its limit.
+        let queueing_delay = round.rtt - self.path_rtt;
+        let spare_delay = (QUEUE_MAX * 3 / 4).saturating_sub(queueing_delay);
+        round.bytes_delivered_in(spare_delay, now).min(growth_max)
     }
 
     fn resize(&mut self, bytes: u64, now: Instant) {

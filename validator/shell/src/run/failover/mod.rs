@@ -6,6 +6,9 @@
 //!   commit   the files that decide what a restart does; until here, the old node can continue
 //!   boot     the old node's work is discarded, connections get the new key, and the successor starts
 //! ```
+//!
+//! The *incumbent* is the node that is running, and the *successor* is the node that replaces it. A `Takeover` is the
+//! result of the incumbent's check: what the successor must know to continue safely under the new identity.
 
 mod quiesce;
 
@@ -55,7 +58,7 @@ struct Keys {
 /// The state of the node's thread, borrowed between two rounds.
 pub(crate) struct NodeContext<'a> {
     pub world: &'a World,
-    pub ends: &'a Ends,
+    pub input_receiver: &'a Ends,
     pub wrapped: &'a mut WrappedNode,
     pub recording: &'a mut Writer,
 }
@@ -83,11 +86,12 @@ pub(crate) struct Failover {
     pub tower_file: Arc<ArcSwap<TowerFile>>,
     pub quic: Vec<Port>,
     operator_port: Option<OperatorPort>,
+    /// What clients have seen of the replaced nodes, so that a successor does not repeat their events.
     pub continuity: Continuity,
 }
 
 impl Failover {
-    /// Also returns the queue for requests, which holds one.
+    /// Starts with the keys of `startup`. Also returns the sender for `set-identity` requests, of which one may wait.
     pub(crate) fn new(
         startup: &Startup<'_>,
         template: BootTemplate,
@@ -155,13 +159,14 @@ impl Failover {
         Ok(Some(effects))
     }
 
-    /// After an error, the old node continues.
+    /// Runs the steps that can still refuse the request. After an error, the old node continues.
     fn check_and_commit(&self, request: &SetIdentity, context: &NodeContext<'_>) -> anyhow::Result<Successor> {
         let successor = self.check(self.requested_keys(request), request, context)?;
         self.commit(&successor, &request.scope, &context.wrapped.node)?;
         Ok(successor)
     }
 
+    /// The new identity, and the vote account that it uses: the configured one, or on a localnet the one in the request.
     fn requested_keys(&self, request: &SetIdentity) -> Keys {
         let identity = Arc::new(request.identity.keypair());
         let mut voter = match &request.scope {
@@ -187,7 +192,7 @@ impl Failover {
     fn check(&self, keys: Keys, request: &SetIdentity, context: &NodeContext<'_>) -> anyhow::Result<Successor> {
         let pipeline = Pipeline {
             world: context.world,
-            ends: context.ends,
+            input_receiver: context.input_receiver,
         };
         // Wait for the old node's queued writes, so that its tower file is final.
         pipeline.write(Batch::default())?;
@@ -292,7 +297,7 @@ impl Failover {
         self.continuity.retire(&context.wrapped.node);
         let pipeline = Pipeline {
             world,
-            ends: context.ends,
+            input_receiver: context.input_receiver,
         };
         pipeline.discard_work(Incumbent(&context.wrapped.node).root_batch(), boot.recorder())?;
 

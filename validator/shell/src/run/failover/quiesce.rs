@@ -8,14 +8,14 @@ use sundog_node::Input;
 use sundog_poh::{RecorderConfig, RecorderInput};
 use sundog_types::store::Batch;
 
-/// A node numbers its writes from 1, so it never reaches this id.
+/// The id of the writes that we wait for. A node numbers its own writes from 1, so it never reaches this one.
 const BARRIER_ID: u64 = u64::MAX;
 const POLL_EVERY: Duration = Duration::from_millis(1);
 
 /// The storage, worker and PoH threads.
 pub(super) struct Pipeline<'a> {
     pub world: &'a World,
-    pub ends: &'a Ends,
+    pub input_receiver: &'a Ends,
 }
 
 impl Pipeline<'_> {
@@ -26,7 +26,7 @@ impl Pipeline<'_> {
             durable: Some(BARRIER_ID),
         });
         self.wait_until(|| {
-            self.ends
+            self.input_receiver
                 .discard_answers(|input| matches!(input, Input::Durable { id: BARRIER_ID }))
         })
     }
@@ -48,7 +48,7 @@ impl Pipeline<'_> {
     }
 
     fn discard_results(&self) {
-        self.ends.discard_answers(|input| {
+        self.input_receiver.discard_answers(|input| {
             matches!(
                 input,
                 Input::Done(_) | Input::Poh(_) | Input::Durable { .. } | Input::Stored { .. }
@@ -56,7 +56,7 @@ impl Pipeline<'_> {
         });
     }
 
-    /// A thread that fails closes the feed, so this cannot wait for a dead one.
+    /// Polls until `is_done`. A failed thread ends the process, which closes the feed, so this never waits forever.
     fn wait_until(&self, is_done: impl Fn() -> bool) -> anyhow::Result<()> {
         while !is_done() {
             ensure!(!self.world.feed.closed(), "the node is shutting down");

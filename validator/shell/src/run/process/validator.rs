@@ -1,4 +1,8 @@
 //! A validator process: its sockets, threads and node, and how it ends.
+//!
+//! The *node* is the state machine that makes every protocol decision. It runs on a thread of its own, takes its inputs
+//! from queues called [`Lanes`], and hands its effects to the other threads and the sockets, which together are its
+//! `World`. The [`Shell`] holds what the process shares with the node, and the [`Feed`] publishes its events.
 
 pub use crate::run::process::{
     options::{Ending, Options, WhenStranded},
@@ -28,7 +32,7 @@ use crate::{
             readers::{self, ClientConnections, ClientServers, Listeners},
             recorder,
             snapshot_taker::SnapshotTaker,
-            storage_thread,
+            storage_thread::{self, WriteRequest},
             workers::{self, Workers},
             world::World,
         },
@@ -36,7 +40,7 @@ use crate::{
 };
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
-use std::{path::Path, sync::Arc, thread::JoinHandle, time::Duration};
+use std::{net::SocketAddr, path::Path, sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_backend::{
     NodeChain, NodeHandle,
     chain::{evidence, tpu},
@@ -51,7 +55,13 @@ use sundog_client::{admin::RpcService, node_report::NodeReport};
 use sundog_faults::Rules;
 use sundog_ledger::Ledger;
 use sundog_net::{
-    bound::Bound, faults::Faults, ip_echo, quic::Port, registry::PeerRegistry, sockets::Sockets, sync::SyncLimits,
+    bound::Bound,
+    faults::Faults,
+    ip_echo,
+    quic::Port,
+    registry::PeerRegistry,
+    sockets::{Placement, Ports, Sockets},
+    sync::SyncLimits,
 };
 use sundog_node::{Input, failover::Incumbent, stored};
 use sundog_os::{
@@ -61,6 +71,7 @@ use sundog_os::{
     systemd::{self, Notification},
 };
 use sundog_poh::Recorder;
+use sundog_runtime::chain::Chain;
 use sundog_server::{admin::AdminPort, served::Served};
 use sundog_startup::{
     bootstrap::joining::{self, ChainChecks},
@@ -105,10 +116,10 @@ pub fn run(settings: &Settings, supervision: &Supervision, options: &Options) ->
         .build()?;
     runtime.spawn(trim_memory_periodically());
 
-    let mut readers = None;
-    let ending = runtime.block_on(run_node(settings, supervision, options, &mut readers));
-    if let Some(readers) = readers {
-        readers.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
+    let mut client_runtime = None;
+    let ending = runtime.block_on(run_node(settings, supervision, options, &mut client_runtime));
+    if let Some(client_runtime) = client_runtime {
+        client_runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
     }
     runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
     ending
@@ -116,13 +127,13 @@ pub fn run(settings: &Settings, supervision: &Supervision, options: &Options) ->
 
 /// Boots the node, starts its threads, and stops them once it is time to end.
 ///
-/// The runtime that serves RPC clients is returned through `readers`, because a runtime cannot be shut down from within
-/// another.
+/// The runtime that serves RPC clients is returned through `client_runtime`, because a runtime cannot be shut down from
+/// within another.
 async fn run_node(
     settings: &Settings,
     supervision: &Supervision,
     options: &Options,
-    readers: &mut Option<Runtime>,
+    client_runtime: &mut Option<Runtime>,
 ) -> anyhow::Result<Ending> {
     let faults = open_faults(settings, supervision)?;
     let supervisor = supervision.listen(&faults)?;
@@ -130,13 +141,7 @@ async fn run_node(
     let ledger_path = startup.ledger_path;
     let identity = startup.identity.pubkey();
 
-    let preferred = &settings.clone().with_preferred_ports();
-    let sockets = Sockets::bind(
-        settings.into(),
-        preferred.into(),
-        settings.bind_address(),
-        &settings.into(),
-    )?;
+    let sockets = bind_sockets(settings)?;
     let bound = sockets.bound()?;
     let find_address = || options.entrypoints.clone().public_address(settings);
     let public_address = joining::introduce(settings, &sockets, startup.chain.shred_version, find_address).await?;
@@ -167,20 +172,21 @@ async fn run_node(
     };
     tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.bank_forks().root(), role, ?bound, "validator started");
 
-    let readers = readers
+    let client_runtime = client_runtime
         .insert(readers::runtime(Policies::of(node.bank_forks().root_bank()))?)
         .handle();
-    let (lanes, ends) = Lanes::new();
+    let (lanes, input_receiver) = Lanes::new();
     let verifier = Verifier::default().with_cheat_authority(node.bank_forks().root_bank().cheat_authority());
     let shell = Shell {
         verifier: Arc::new(verifier),
         ..Shell::new(clock, lanes, faults)
     };
 
+    // Operators reach the node on two ports: the operator port for a console, and the admin port for `set-identity`.
     let RemoteControl { report, port } = RemoteControl::open(&startup, &shell, bound.clone())?;
-    let (failover, requests) = Failover::new(&startup, template, tower_file, port);
+    let (failover, identity_requests) = Failover::new(&startup, template, tower_file, port);
     let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
-    let admin = AdminPort::open(ledger_path, service, requests).await;
+    let admin = AdminPort::open(ledger_path, service, identity_requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
 
     let registry = Arc::new(PeerRegistry::new(
@@ -191,7 +197,7 @@ async fn run_node(
     let node = StartedNode {
         node,
         effects,
-        ends,
+        input_receiver,
         recording,
         failover,
     };
@@ -202,7 +208,7 @@ async fn run_node(
         recorder,
         report,
     };
-    let (mut running, failed) = components.start(startup, shell.clone(), sockets, readers)?;
+    let (mut running, failures) = components.start(startup, shell.clone(), sockets, client_runtime)?;
 
     if let Some(directory) = ledger_path.parent()
         && let Err(error) = publish_addresses(directory, &bound)
@@ -216,12 +222,13 @@ async fn run_node(
     }
 
     let ended = tokio::select! {
-        ended = wait_for_end(supervisor, &mut running.stop, failed) => ended.map(|()| Ending::Requested),
+        ended = wait_for_end(supervisor, &mut running.stop_reasons, failures) => ended.map(|()| Ending::Requested),
         peers = stranding::wait(settings, options, &shell, identity) => Ok(Ending::Stranded(peers)),
         never = announcing::follow(&shell) => match never {},
     };
 
-    // A stranded node starts again in this process, and systemd would kill a process that has reported `Stopping`.
+    // A stranded node, whose peers have purged the blocks that it needs, starts again in this process. It must not
+    // report `Stopping`, or systemd would kill it.
     if !matches!(ended, Ok(Ending::Stranded(_))) {
         let _ = systemd::notify(Notification::Stopping);
     }
@@ -233,6 +240,14 @@ async fn run_node(
         bail!("the last writes did not reach the disk; see the log, and check the ledger directory's disk");
     }
     ended
+}
+
+/// Binds the ports that the settings fix. Every other socket prefers its default port, and moves if that is busy.
+fn bind_sockets(settings: &Settings) -> anyhow::Result<Sockets> {
+    let fixed_ports = Ports::from(settings);
+    let preferred_ports = Ports::from(&settings.clone().with_preferred_ports());
+    let placement = Placement::from(settings);
+    Sockets::bind(fixed_ports, preferred_ports, settings.bind_address(), &placement)
 }
 
 /// Writes `addresses.json` beside the ledger. That directory is the user's, and may have another file of that name.
@@ -255,17 +270,17 @@ fn open_faults(settings: &Settings, supervision: &Supervision) -> anyhow::Result
 /// Receives the errors of threads and servers. The first one ends the process.
 type Failures = mpsc::Receiver<anyhow::Error>;
 
-async fn wait_for_end(
-    supervisor: Ended,
-    stop: &mut mpsc::Receiver<String>,
-    mut failed: Failures,
-) -> anyhow::Result<()> {
+/// Receives the reason when the node stops itself, for example for safety.
+type StopReasons = mpsc::Receiver<String>;
+
+/// Returns `Ok` once a signal or the supervisor asks the process to end, and an error if it cannot go on.
+async fn wait_for_end(supervisor: Ended, stop_reasons: &mut StopReasons, mut failures: Failures) -> anyhow::Result<()> {
     let mut signals = Signals::listen().context("cannot listen for signals")?;
     tokio::select! {
         () = signals.next() => Ok(()),
         () = supervisor.wait() => Ok(()),
-        Some(why) = stop.recv() => Err(anyhow::anyhow!(why)),
-        Some(error) = failed.recv() => Err(error),
+        Some(why) = stop_reasons.recv() => Err(anyhow::anyhow!(why)),
+        Some(error) = failures.recv() => Err(error),
     }
 }
 
@@ -280,7 +295,7 @@ struct Components {
 
 /// The running threads, and the handles that stop them.
 struct Running {
-    stop: mpsc::Receiver<String>,
+    stop_reasons: StopReasons,
     store: Arc<FjallStore>,
     feed: Feed,
     lanes: Lanes,
@@ -319,131 +334,64 @@ impl Running {
 }
 
 impl Components {
-    /// Starts every thread and server. `readers` is the runtime that serves RPC clients.
+    /// Starts every thread and server. `client_runtime` is the runtime that serves RPC clients.
     fn start(
         mut self,
         mut startup: Startup<'_>,
         shell: Shell,
         sockets: Sockets,
-        readers: &Handle,
+        client_runtime: &Handle,
     ) -> anyhow::Result<(Running, Failures)> {
-        let Startup {
-            settings,
-            chain,
-            options,
-            ..
-        } = startup;
         let store = Arc::clone(&startup.store);
         let lanes = shell.lanes.clone();
         let feed = Feed::new(startup.identity.pubkey());
-        let (stop, stopped) = mpsc::channel(1);
-        let (fail, failed) = mpsc::channel(4);
-        let guard = |name| ThreadGuard::new(name, feed.clone(), fail.clone());
+        let (failure_sender, failures) = mpsc::channel(4);
+        let launcher = Launcher {
+            settings: startup.settings,
+            options: startup.options,
+            chain: startup.chain,
+            shell: &shell,
+            feed: &feed,
+            registry: &self.registry,
+            failure_sender: &failure_sender,
+        };
 
-        let disk = startup.disk.clone();
-        let tower_file = Arc::clone(&self.node.failover.tower_file);
-        let (writes, storage) =
-            storage_thread::start(Arc::clone(&store), tower_file, shell.clone(), disk, guard("storage"))?;
-
-        let direct_votes = startup.genesis.consensus().sends_votes_directly();
-        let limits = transport_limits(settings, &self.registry);
+        // Start everything that carries out the node's effects.
+        let (writes, storage) = launcher.start_storage(&startup, &self.node.failover)?;
         // A node that forks another cluster diverts its TPU before it listens, so that no packet gets past.
-        let diverted_tpu = if settings.fork_source.is_some() {
+        let diverted_tpu = if startup.settings.fork_source.is_some() {
             Some(lanes.divert_tpu())
         } else {
             None
         };
-        let Transports {
-            udp,
-            turbine,
-            tpu,
-            votes,
-            sync,
+        let transports = launcher.open_transports(&startup, &sockets)?;
+        self.node.failover.quic.clone_from(&transports.quic);
+        let StartedWorld {
+            stop_reasons,
             quic,
-        } = Transports::open(&shell, &startup.identity, &sockets, direct_votes, limits)?;
-        self.node.failover.quic.clone_from(&quic);
-
-        let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || guard("work"))?;
-        let recorder = recorder::start(
-            self.recorder,
-            shell.clock,
-            lanes.clone(),
-            guard("Proof of History"),
-            shell.faults.clone(),
-        )?;
-
-        let (entrypoint_sender, entrypoint_receiver) = watch::channel(settings.entrypoint_addresses());
-        let world = World {
-            shell: shell.clone(),
-            workers,
-            recorder,
-            storage: writes,
-            udp,
-            turbine,
-            tpu,
-            votes,
-            sync,
-            registry: Arc::clone(&self.registry),
-            feed: feed.clone(),
-            stop,
-            pause_file: options.pause_file.clone(),
-            entrypoints: entrypoint_receiver,
-        };
+            entrypoint_sender,
+            world,
+        } = launcher.start_world(transports, self.recorder, writes)?;
 
         let ledger = Ledger::new(Arc::<FjallStore>::clone(&store));
         replay_stored_blocks(&ledger, &lanes)?;
-        end_on_failure(&store, fail.clone());
+        end_on_store_failure(&store, failure_sender.clone());
 
-        // The streams subscribe before the node runs, so that they miss no event.
+        // The API's streams subscribe before the node runs, so that they miss no event.
         let node_chain = open_chain(&mut startup, &shell, ledger, &feed).with_registry(Arc::clone(&self.registry));
-        let servers = start_api_tasks(startup, &shell, node_chain, &feed, readers);
+        let servers = start_api_tasks(startup, &shell, node_chain, &feed, client_runtime);
         if let Some(arrivals) = diverted_tpu {
             tpu::start(&servers.chain, arrivals)?;
         }
-        let node = spawn_node(world, self.node, guard("node"))?;
+        let node = spawn_node(world, self.node, launcher.guard("node"))?;
 
-        let chain_checks = ChainChecks::start(&settings.entrypoint_addresses(), chain, &fail, &shell.faults);
-        let subscribers = Subscribers {
-            node: entrypoint_sender,
-            registry: self.registry,
-            chain_checks,
-        };
-        tokio::spawn(entrypoints::follow(
-            options.entrypoints.clone(),
-            shell.clone(),
-            subscribers,
-        ));
+        // With the node running, keep track of its peers and start serving.
+        launcher.follow_entrypoints(entrypoint_sender);
         let known_peers = KnownPeersWriter::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
-
-        let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
-        spawn_server(
-            &fail,
-            "IP echo",
-            ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)),
-        );
-
-        let servers = ClientServers {
-            grpc: sockets.grpc,
-            ..servers
-        };
-        let Sockets {
-            rpc,
-            websocket,
-            metrics,
-            ..
-        } = sockets;
-        let listeners = Listeners {
-            rpc,
-            websocket,
-            metrics,
-            has_supervisor_rpc: options.has_supervisor_rpc,
-            starting_file: options.starting_file.clone(),
-            report: Some(self.report),
-        };
-        let clients = servers.start(settings, listeners, readers, &fail)?;
+        let clients = launcher.start_servers(sockets, servers, self.report, client_runtime)?;
 
         let running = Running {
-            stop: stopped,
+            stop_reasons,
             store,
             feed,
             lanes,
@@ -453,7 +401,150 @@ impl Components {
             known_peers,
             clients,
         };
-        Ok((running, failed))
+        Ok((running, failures))
+    }
+}
+
+/// The steps of [`Components::start`], and what they all need.
+struct Launcher<'a> {
+    settings: &'a Settings,
+    options: &'a Options,
+    chain: Chain,
+    shell: &'a Shell,
+    feed: &'a Feed,
+    registry: &'a Arc<PeerRegistry>,
+    /// The sending side of [`Failures`].
+    failure_sender: &'a mpsc::Sender<anyhow::Error>,
+}
+
+/// A [`World`] for the node's thread, and the handles to it that stay behind.
+struct StartedWorld {
+    stop_reasons: StopReasons,
+    quic: Vec<Port>,
+    /// Tells the node's thread that the entrypoints' addresses have changed.
+    entrypoint_sender: watch::Sender<Vec<SocketAddr>>,
+    world: World,
+}
+
+impl Launcher<'_> {
+    /// A guard that ends the process if the thread with this name ends too early.
+    fn guard(&self, name: &'static str) -> ThreadGuard {
+        ThreadGuard::new(name, self.feed.clone(), self.failure_sender.clone())
+    }
+
+    /// Starts the storage thread, and returns its write queue and its handle.
+    fn start_storage(
+        &self,
+        startup: &Startup<'_>,
+        failover: &Failover,
+    ) -> std::io::Result<(flume::Sender<WriteRequest>, JoinHandle<()>)> {
+        storage_thread::start(
+            Arc::clone(&startup.store),
+            Arc::clone(&failover.tower_file),
+            self.shell.clone(),
+            startup.disk.clone(),
+            self.guard("storage"),
+        )
+    }
+
+    /// Starts receiving from peers.
+    fn open_transports(&self, startup: &Startup<'_>, sockets: &Sockets) -> anyhow::Result<Transports> {
+        let direct_votes = startup.genesis.consensus().sends_votes_directly();
+        let limits = Limits {
+            sync: sync_limits(self.settings),
+            registry: Arc::clone(self.registry),
+            shreds_over_udp: self.settings.shreds_over_udp(),
+        };
+        Transports::open(self.shell, &startup.identity, sockets, direct_votes, limits)
+    }
+
+    /// Starts the workers and the Proof of History thread, and combines them with the transports and the write queue.
+    fn start_world(
+        &self,
+        transports: Transports,
+        recorder: Recorder,
+        writes: flume::Sender<WriteRequest>,
+    ) -> anyhow::Result<StartedWorld> {
+        let shell = self.shell;
+        let workers = Workers::start(self.settings.workers.unwrap_or(0), shell, || self.guard("work"))?;
+        let recorder = recorder::start(
+            recorder,
+            shell.clock,
+            shell.lanes.clone(),
+            self.guard("Proof of History"),
+            shell.faults.clone(),
+        )?;
+
+        let (stop_sender, stop_reasons) = mpsc::channel(1);
+        let (entrypoint_sender, entrypoint_receiver) = watch::channel(self.settings.entrypoint_addresses());
+        let world = World {
+            shell: shell.clone(),
+            workers,
+            recorder,
+            storage: writes,
+            udp: transports.udp,
+            turbine: transports.turbine,
+            tpu: transports.tpu,
+            votes: transports.votes,
+            sync: transports.sync,
+            registry: Arc::clone(self.registry),
+            feed: self.feed.clone(),
+            stop: stop_sender,
+            pause_file: self.options.pause_file.clone(),
+            entrypoints: entrypoint_receiver,
+        };
+        Ok(StartedWorld {
+            stop_reasons,
+            quic: transports.quic,
+            entrypoint_sender,
+            world,
+        })
+    }
+
+    /// Checks that the entrypoints are on our chain, and keeps resolving their host names.
+    fn follow_entrypoints(&self, entrypoint_sender: watch::Sender<Vec<SocketAddr>>) {
+        let addresses = self.settings.entrypoint_addresses();
+        let chain_checks = ChainChecks::start(&addresses, self.chain, self.failure_sender, &self.shell.faults);
+        let subscribers = Subscribers {
+            node: entrypoint_sender,
+            registry: Arc::clone(self.registry),
+            chain_checks,
+        };
+        tokio::spawn(entrypoints::follow(
+            self.options.entrypoints.clone(),
+            self.shell.clone(),
+            subscribers,
+        ));
+    }
+
+    /// Starts IP echo for peers, and JSON-RPC, WebSocket, gRPC and metrics for clients.
+    fn start_servers(
+        &self,
+        sockets: Sockets,
+        servers: ClientServers,
+        report: NodeReport,
+        client_runtime: &Handle,
+    ) -> std::io::Result<ClientConnections> {
+        let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
+        spawn_server(
+            self.failure_sender,
+            "IP echo",
+            ip_echo::serve(echo, self.chain.shred_version, Arc::clone(&self.shell.traffic)),
+        );
+
+        let servers = ClientServers {
+            grpc: sockets.grpc,
+            ..servers
+        };
+        let listeners = Listeners {
+            rpc: sockets.rpc,
+            websocket: sockets.websocket,
+            metrics: sockets.metrics,
+            has_supervisor_rpc: self.options.has_supervisor_rpc,
+            starting_file: self.options.starting_file.clone(),
+            report: Some(report),
+        };
+        servers.start(self.settings, listeners, client_runtime, self.failure_sender)
     }
 }
 
@@ -520,9 +611,9 @@ fn start_api_tasks(
 }
 
 /// Ends the process once its ledger cannot be read.
-fn end_on_failure(store: &FjallStore, fail: mpsc::Sender<anyhow::Error>) {
+fn end_on_store_failure(store: &FjallStore, failure_sender: mpsc::Sender<anyhow::Error>) {
     store.on_failure(move |why| {
-        let _ = fail.try_send(anyhow::anyhow!(why.to_owned()));
+        let _ = failure_sender.try_send(anyhow::anyhow!(why.to_owned()));
     });
 }
 
@@ -532,14 +623,6 @@ fn replay_stored_blocks(ledger: &Ledger, lanes: &Lanes) -> anyhow::Result<()> {
         lanes.offer(Lane::Consensus, Input::Stored { shreds });
     }
     Ok(())
-}
-
-fn transport_limits(settings: &Settings, registry: &Arc<PeerRegistry>) -> Limits {
-    Limits {
-        sync: sync_limits(settings),
-        registry: Arc::clone(registry),
-        shreds_over_udp: settings.shreds_over_udp(),
-    }
 }
 
 /// The bulk sync bounds that the transport enforces.

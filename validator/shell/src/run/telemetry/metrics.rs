@@ -1,4 +1,4 @@
-//! Prometheus metrics: what the machines count, and what the shell measures.
+//! Prometheus metrics: what the protocols' state machines count, and what the process around them measures.
 
 use super::written::Recent;
 use arc_swap::ArcSwapOption;
@@ -318,7 +318,7 @@ impl Sources {
         page.counters(by_reason("sync_faults", help, "why", |fault| sync.faults(fault)))
     }
 
-    /// Writes only the operator port's refusals while fault injection is off.
+    /// Writes the operator port's refusals, and the injected faults if fault injection is on.
     fn encode_faults(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         let help = "Connections and orders that the operator port refused, by reason";
         page.counters(by_reason("operator_refused", help, "why", |why| {

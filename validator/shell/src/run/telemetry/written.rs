@@ -25,6 +25,7 @@ const BYTES_MAX: usize = 16 << 20;
 /// Sysvars and vote accounts change a little in every block. This many of them are kept as deltas, and hashed only on
 /// request. Any others are hashed at once, like the accounts of users, whose data would take far more memory.
 const DELTAS_MAX: usize = 16;
+/// The size of a vote account. A larger account of the vote program is not kept as a delta.
 const VOTE_ACCOUNT_BYTES: usize = 3_762;
 /// How often we poll for new banks. A bank stays in memory for longer than that.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -65,6 +66,7 @@ struct AccountSummary {
     data_hash: [u8; 32],
 }
 
+/// The data of a block's sysvars and vote accounts, each stored as its differences from an earlier version.
 type Deltas = BTreeMap<Pubkey, Delta>;
 
 #[derive(Default)]
@@ -77,7 +79,7 @@ struct Block {
     left_out: usize,
 }
 
-/// The last blocks of the chain that a node builds on.
+/// What the last blocks of the fork that a node builds on wrote, by slot.
 #[derive(Default)]
 pub struct Recent(Mutex<BTreeMap<u64, Block>>);
 

@@ -1,5 +1,7 @@
 //! Decides where the short jobs of a round run: in batches on the pool, or on the node's own thread.
 //!
+//! A *check* is a job that verifies input from a peer. A job is *short* if it typically takes well under a millisecond.
+//!
 //! Handing a job to the pool wakes a worker and then the node again, which costs more than checking a signature. So a
 //! node that would otherwise sleep runs a few short jobs itself. A slot's votes arrive in a burst, so the node also runs
 //! their checks while a few inputs wait. Once it falls behind, everything goes to the pool.
@@ -14,8 +16,9 @@ use sundog_types::sign::Verifier;
 /// for a single check, signatures are verified in batches, and several threads share a large round.
 pub const CHECKS_AT_ONCE: usize = 16;
 
-/// The most checks, and the most other jobs, that the node runs before it looks at its inputs again.
+/// The most checks that the node runs before it looks at its inputs again.
 const INLINE_CHECKS_MAX: usize = 24;
+/// The same limit for short jobs that are not checks.
 const INLINE_OTHERS_MAX: usize = 4;
 /// With more waiting inputs than this, the node is busy or flooded, and runs no check itself.
 const WAITING_MAX: usize = 32;
@@ -26,16 +29,16 @@ pub(super) struct Dispatch {
     jobs: Vec<Job>,
     /// Set under the `slow-cpu` fault, because jobs on the node's thread are not throttled.
     pub pool_only: bool,
-    values: Arc<ValueCache>,
+    gossip_cache: Arc<ValueCache>,
 }
 
 impl Dispatch {
-    /// `values` is the pool's cache of verified gossip values.
-    pub(crate) fn new(values: Arc<ValueCache>) -> Self {
+    /// `gossip_cache` is the pool's cache of verified gossip values.
+    pub(crate) fn new(gossip_cache: Arc<ValueCache>) -> Self {
         Self {
             jobs: Vec::new(),
             pool_only: false,
-            values,
+            gossip_cache,
         }
     }
 
@@ -49,16 +52,16 @@ impl Dispatch {
     }
 
     /// Runs the deferred jobs, or passes them to `pool`.
-    pub(crate) fn flush(&mut self, ends: &Ends, verifier: &Verifier, mut pool: impl FnMut(Vec<Job>)) {
+    pub(crate) fn flush(&mut self, input_receiver: &Ends, verifier: &Verifier, mut pool: impl FnMut(Vec<Job>)) {
         if self.jobs.is_empty() {
             return;
         }
 
         let mut jobs = std::mem::take(&mut self.jobs);
         if !self.pool_only {
-            let inline = take_inline(&mut jobs, ends.waiting());
-            for done in Job::run_all(inline, verifier, &self.values) {
-                ends.answer(Input::Done(done));
+            let inline = take_inline(&mut jobs, input_receiver.waiting());
+            for done in Job::run_all(inline, verifier, &self.gossip_cache) {
+                input_receiver.answer(Input::Done(done));
             }
         }
 
@@ -108,7 +111,7 @@ mod tests {
 
     /// The sizes of the batches that reach the pool, and the number of results that the node got without it.
     fn dispatch(checks: usize, others: usize, waiting: usize) -> (Vec<usize>, usize) {
-        let (lanes, ends) = Lanes::new();
+        let (lanes, input_receiver) = Lanes::new();
         assert!(lanes.answer_all((0..waiting).map(|_| Input::Durable { id: 1 })));
         let mut dispatch = Dispatch::default();
         for _ in 0..others {
@@ -128,8 +131,8 @@ mod tests {
 
         let mut batches = Vec::new();
         let mut inputs = Vec::new();
-        dispatch.flush(&ends, &Verifier::default(), |batch| batches.push(batch.len()));
-        ends.take(Duration::ZERO, &mut inputs);
+        dispatch.flush(&input_receiver, &Verifier::default(), |batch| batches.push(batch.len()));
+        input_receiver.take(Duration::ZERO, &mut inputs);
         let inline_results = inputs.iter().filter(|input| matches!(input, Input::Done(_))).count();
         (batches, inline_results)
     }

@@ -1,6 +1,7 @@
 //! The node's thread: takes inputs from the input queues and carries out effects. It decides nothing itself.
 //!
 //! The thread works in rounds. Each round hands the queued inputs to the node, and then carries out its effects.
+//! Between two rounds, `set-identity` may replace the node with a successor that has another identity.
 
 pub use super::dispatch::CHECKS_AT_ONCE;
 use super::outgoing_shreds::OutgoingShreds;
@@ -31,7 +32,7 @@ pub(crate) struct StartedNode {
     /// The node's first effects.
     pub effects: Vec<Effect>,
     /// The receiving ends of the input queues.
-    pub ends: Ends,
+    pub input_receiver: Ends,
     pub recording: Writer,
     pub failover: Failover,
 }
@@ -50,18 +51,18 @@ impl World {
         let StartedNode {
             node,
             mut effects,
-            ends,
+            input_receiver,
             mut recording,
             mut failover,
         } = started;
         let shell = self.shell.clone();
-        let ends = &ends;
+        let input_receiver = &input_receiver;
         if let Err(error) = node.require_real_signatures(&shell.verifier) {
             return self.carry_out(Effect::Stop { why: error.to_string() });
         }
 
         let mut deferred = DeferredEffects {
-            jobs: Dispatch::new(self.workers.values()),
+            jobs: Dispatch::new(self.workers.gossip_cache()),
             shreds: OutgoingShreds::default(),
             confirmations: Vec::new(),
         };
@@ -80,11 +81,12 @@ impl World {
                 self.defer_or_carry_out(effect, &mut deferred, &mut recording);
             }
             deferred.jobs.pool_only = wrapped.faults().is_some_and(|faults| faults.cpu_factor().is_some());
-            self.flush_deferred(&mut deferred, ends);
+            self.flush_deferred(&mut deferred, input_receiver);
 
+            // Carry out `set-identity`, if an operator has requested it.
             let context = NodeContext {
                 world: &self,
-                ends,
+                input_receiver,
                 wrapped: &mut wrapped,
                 recording: &mut recording,
             };
@@ -106,12 +108,12 @@ impl World {
 
             // Sleep until an input arrives or a timer is due.
             let now = shell.clock.now();
-            ends.set_client_interval(wrapped.node.client_interval());
+            input_receiver.set_client_interval(wrapped.node.client_interval());
             let wait = match wrapped.poll_wakeup() {
                 Some(due) => due.since(now).min(SLEEP_MAX),
                 None => SLEEP_MAX,
             };
-            let is_open = ends.take(wait, &mut round.inputs);
+            let is_open = input_receiver.take(wait, &mut round.inputs);
             if !is_open || self.feed.closed() {
                 wrapped.node.shut_down(&mut effects);
                 for effect in effects.drain(..) {
@@ -120,6 +122,7 @@ impl World {
                 return;
             }
 
+            // Add what has changed around the node to the round's inputs, and run the round.
             let previous_round = round.now;
             round.now = shell.clock.now();
             round.node_faults = match shell.faults.node_faults() {
@@ -137,12 +140,13 @@ impl World {
                 failover.set_entrypoints(addresses.clone());
                 round.notices.push(Notice::Entrypoints(addresses));
             }
-            round.notices.push(Notice::ParsedShreds(ends.prehashed()));
+            round.notices.push(Notice::ParsedShreds(input_receiver.prehashed()));
 
             recording.step(&mut wrapped, &mut round, &mut effects);
         }
     }
 
+    /// Holds back the effects that wait for the end of the round, and carries out any other at once.
     fn defer_or_carry_out(&self, effect: Effect, deferred: &mut DeferredEffects, recording: &mut Writer) {
         match effect {
             Effect::Run(job) => {
@@ -169,7 +173,7 @@ impl World {
         }
     }
 
-    fn flush_deferred(&self, deferred: &mut DeferredEffects, ends: &Ends) {
+    fn flush_deferred(&self, deferred: &mut DeferredEffects, input_receiver: &Ends) {
         let Self {
             shell,
             workers,
@@ -184,7 +188,9 @@ impl World {
         for event in deferred.confirmations.drain(..) {
             feed.event(event);
         }
-        deferred.jobs.flush(ends, &shell.verifier, |batch| workers.run(batch));
+        deferred
+            .jobs
+            .flush(input_receiver, &shell.verifier, |batch| workers.run(batch));
     }
 
     /// The entrypoints' addresses, if they have changed.

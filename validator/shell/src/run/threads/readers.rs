@@ -132,6 +132,7 @@ impl ClientServers {
                 streams::serve(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)),
             );
         }
+        // So far, `limits` holds only gRPC's limit, and only if gRPC is on.
         let grpc_clients = limits.first().cloned();
         tokio::spawn(streams::journal_feed(Arc::clone(&chain), grpc_clients));
 

@@ -35,6 +35,7 @@ pub(crate) fn start(
 
 fn run(recorder: &mut Recorder, clock: Clock, lanes: &Lanes, commands: &Receiver<RecorderInput>, throttle: &Throttle) {
     let mut effects = Vec::new();
+    // How long ticks may be deferred, so that an idle recorder wakes less often.
     let mut slack = Duration::ZERO;
     loop {
         let wait = match recorder.poll_timeout_with_slack(slack) {

@@ -17,7 +17,7 @@ pub struct Round {
     pub inputs: Vec<Input>,
 }
 
-/// A node, and the saboteur around it.
+/// A node, and the [`Saboteur`] that drives it while faults are injected, making it misbehave as they say.
 pub struct WrappedNode {
     pub node: Node,
     /// `None` until a round has faults, which it never has without `--faults`.

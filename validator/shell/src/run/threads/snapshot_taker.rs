@@ -1,8 +1,12 @@
 //! Takes a snapshot every few slots, of the same block as the other nodes do.
 //!
 //! Copying the accounts takes a while, and the node does not wait for it. So we copy the accounts of a block above the
-//! root, which do not change while we read them. The archive is published once that block is finalized, and its parts
-//! are offered for state sync once we can prove the votes for it.
+//! root, which do not change while we read them. That one copy serves joining nodes in two forms:
+//!
+//! - An *archive* is a single file. It is published once its block is finalized.
+//! - A *sync directory* holds the accounts in compressed *parts*, for state sync. Once its block is finalized, it also
+//!   gets a *draft*, which describes the state. *Certifying* the draft adds the votes that prove the state, and turns it
+//!   into an *offer*, which peers can fetch (protocol/snapshots.md#offers).
 
 use std::{
     fs,
@@ -17,22 +21,29 @@ use sundog_runtime::{Bank, snapshot::SnapshotError, state_sync::Draft};
 use sundog_startup::config::Settings;
 use sundog_storage::{
     files,
-    snapshots::{Name, archive, root::Root},
+    snapshots::{Name, archive, root::Root as SyncDirectory},
 };
 use sundog_types::{Epoch, Hash, Slot};
 
 /// Slots between two polls of the node's view. A block stays above the root for 32.
 const POLL_EVERY_SLOTS: u32 = 4;
+/// The slot time that paces the polls until the node has published its first view.
+const STARTUP_SLOT_TIME: Duration = Duration::from_millis(20);
 /// A ledger of this size holds over 100,000 idle blocks.
 const LARGE_LEDGER_MIB: u32 = 1_024;
 /// Archives that are kept: the newest, and those that a peer has just heard of or is still downloading.
 const ARCHIVES_MAX: usize = 3;
-/// The time between snapshots for each of their parts, so that taking them costs about a fiftieth of a core.
+/// Each part of a snapshot beyond the first adds this much to the minimum time until the next snapshot. That keeps the
+/// cost of snapshots to about a fiftieth of a core.
 const COOLDOWN_PER_PART: Duration = Duration::from_millis(1_500);
 /// A snapshot of up to this many parts is done too soon to delay replay.
 const SMALL_PARTS_MAX: usize = 2;
-/// We look for the votes on a snapshot while this many blocks follow it, and discard its parts if none are found.
-const CERTIFIED_WITHIN: std::ops::Range<usize> = 151..300;
+/// A draft cannot be certified until this many blocks follow its own. The votes must be for a block at least 150 higher,
+/// and they land in a block after that one.
+const CERTIFY_AFTER_BLOCKS: usize = 151;
+/// A draft that has no certificate after this many blocks is discarded. The search for votes covers only 128 blocks
+/// beyond the first 150, so waiting longer would not help.
+const DISCARD_AFTER_BLOCKS: usize = 300;
 /// A chain with nothing but votes gets a snapshot once in this many intervals. Its blocks are quick to replay.
 const IDLE_INTERVALS: u64 = 8;
 
@@ -48,8 +59,8 @@ struct PendingSnapshot {
 /// passes within a second.
 #[derive(Default)]
 struct FastSlotDetector {
-    /// The processed slot at the previous poll.
-    tip: u64,
+    /// The processed slot at the last poll.
+    previous_tip: u64,
     /// Polls since the last one at which a snapshot was allowed.
     deferred_polls: u64,
 }
@@ -58,8 +69,8 @@ impl FastSlotDetector {
     /// Whether to take no snapshot at this poll. None is deferred for longer than the interval lasts at normal speed.
     fn should_defer(&mut self, tip: u64, interval: u64) -> bool {
         let slots_per_poll = u64::from(POLL_EVERY_SLOTS);
-        let is_fast = tip.saturating_sub(self.tip) > 2 * slots_per_poll;
-        self.tip = tip;
+        let is_fast = tip.saturating_sub(self.previous_tip) > 2 * slots_per_poll;
+        self.previous_tip = tip;
 
         if is_fast && self.deferred_polls * slots_per_poll < interval {
             self.deferred_polls += 1;
@@ -85,20 +96,30 @@ impl Position {
         }
     }
 
-    /// Whether this snapshot can stand in for a later one. The periods are aligned, so that all nodes save the same root.
+    /// Whether this snapshot makes one at `later` unnecessary. `last_busy_slot` is the highest slot with a transaction
+    /// other than a vote.
     fn covers(self, later: Self, last_busy_slot: Slot, interval: u64) -> bool {
+        let has_only_votes_since = last_busy_slot <= self.slot;
+        let is_same_epoch = self.epoch == later.epoch;
+
+        // Even an idle chain gets one snapshot in each period of `IDLE_INTERVALS` intervals. Periods are counted from
+        // slot 0, so that all nodes choose the same block.
         let period = |position: Self| position.slot.get() / interval / IDLE_INTERVALS;
-        last_busy_slot <= self.slot && self.epoch == later.epoch && period(self) == period(later)
+        let is_same_period = period(self) == period(later);
+
+        has_only_votes_since && is_same_epoch && is_same_period
     }
 }
 
 /// Takes snapshots.
 pub(crate) struct SnapshotTaker {
     directory: PathBuf,
+    /// The configured number of slots between snapshots. 0 turns them off.
     interval: u64,
     shell: Shell,
     blocks: Arc<dyn Blocks + Send + Sync>,
-    /// The slot of the last snapshot, or the root at the start.
+    /// The slot of the last snapshot that was due, even if it was skipped. It starts at the root, and is `None` only
+    /// before the first poll.
     last_slot: Option<u64>,
     /// How many parts the last snapshot had.
     last_parts: usize,
@@ -143,7 +164,7 @@ impl SnapshotTaker {
         while self.interval > 0 {
             let slot_duration = match self.shell.view.load_full() {
                 Some(view) => slot_time(&view),
-                None => Duration::from_millis(20),
+                None => STARTUP_SLOT_TIME,
             };
             tokio::time::sleep(slot_duration * POLL_EVERY_SLOTS).await;
 
@@ -159,6 +180,7 @@ impl SnapshotTaker {
         }
     }
 
+    /// Publishes or abandons the pending snapshot, or takes a new one if none is pending. Then certifies the drafts.
     fn poll(&mut self, view: &View) {
         if self.last_slot.is_none() {
             self.start_from(view.finalized.slot());
@@ -170,6 +192,7 @@ impl SnapshotTaker {
         let result = match self.pending.take() {
             Some(pending) if is_on_fork_of(&view.finalized, &pending) => self.publish_archive(&pending),
             Some(pending) if is_on_fork_of(&view.processed, &pending) || tip < pending.name.slot => {
+                // Its block may still be finalized.
                 self.pending = Some(pending);
                 Ok(())
             }
@@ -186,7 +209,7 @@ impl SnapshotTaker {
             },
         };
 
-        if let Err(error) = result.and_then(|()| self.certify(&view.finalized)) {
+        if let Err(error) = result.and_then(|()| self.certify_drafts(&view.finalized)) {
             let directory = self.directory.display();
             tracing::warn!(%error, %directory, "snapshot failed; check the disk, or disable snapshots with --snapshot-interval-slots 0");
         }
@@ -199,9 +222,9 @@ impl SnapshotTaker {
                 let _ = fs::remove_file(self.directory.join(archive.to_string()));
             }
         }
-        for state in Root::all_in(&self.directory) {
-            if state.slot > root {
-                state.remove();
+        for sync_directory in SyncDirectory::all_in(&self.directory) {
+            if sync_directory.slot > root {
+                sync_directory.remove();
             }
         }
 
@@ -209,7 +232,7 @@ impl SnapshotTaker {
         self.report_oldest_snapshot();
     }
 
-    /// The slots between two snapshots: the interval, doubled until it covers the cooldown of the last snapshot.
+    /// The slots between two snapshots: the interval, doubled until it outlasts the cooldown of the last snapshot.
     fn stride(&self, view: &View) -> u64 {
         let cooldown = COOLDOWN_PER_PART * self.last_parts.saturating_sub(1) as u32;
         let cooldown_slots = cooldown.div_duration_f64(slot_time(view)) as u64;
@@ -236,13 +259,14 @@ impl SnapshotTaker {
         let candidates: Vec<Arc<Bank>> = ancestors
             .take_while(|bank| bank.slot().get() >= boundary && !bank.is_rooted())
             .collect();
-        let reaches_boundary = candidates.last()?.parent_slot().get() < boundary;
+        let oldest = candidates.last()?;
+        let includes_first_after_boundary = oldest.parent_slot().get() < boundary;
 
         // A joining node could not replay the blocks after a bank that is still paying for the previous epoch.
         let mut usable = candidates
             .into_iter()
             .filter(|bank| !bank.rewards_pending() && !bank.rewards_previous_epoch());
-        let bank = if reaches_boundary {
+        let bank = if includes_first_after_boundary {
             usable.next_back()?
         } else if boundary - last_slot > stride {
             usable.next()?
@@ -254,16 +278,17 @@ impl SnapshotTaker {
         if bank.block_id().is_some() { Some(bank) } else { None }
     }
 
-    /// Whether the chain is idle, and the newest snapshot can stand in for one of `bank`.
+    /// Whether the chain is idle, and the newest snapshot makes one of `bank` unnecessary.
     fn is_covered(&self, bank: &Bank, view: &View) -> bool {
         if !self.skips_when_idle {
             return false;
         }
         let Some(newest) = self.newest else { return false };
 
-        let root = Root::new(&self.directory, newest.slot);
+        // A snapshot that state sync cannot offer, now or later, is no substitute.
+        let sync_directory = SyncDirectory::new(&self.directory, newest.slot);
         newest.covers(Position::of(bank), view.last_busy_slot, self.interval)
-            && (root.offer().exists() || root.draft().exists())
+            && (sync_directory.offer().exists() || sync_directory.draft().exists())
     }
 
     fn take_snapshot(&mut self, bank: &Bank, view: &View) -> anyhow::Result<()> {
@@ -272,7 +297,7 @@ impl SnapshotTaker {
             return Ok(());
         }
 
-        let pack = || archive::pack(bank, &Root::new(&self.directory, bank.slot()), &self.directory);
+        let pack = || archive::pack(bank, &SyncDirectory::new(&self.directory, bank.slot()), &self.directory);
         let packed = if self.last_parts > SMALL_PARTS_MAX {
             background_pool()?.install(pack)
         } else {
@@ -304,7 +329,10 @@ impl SnapshotTaker {
     fn publish_archive(&self, pending: &PendingSnapshot) -> anyhow::Result<()> {
         let PendingSnapshot { name, draft, .. } = pending;
         if let Some(draft) = draft {
-            files::write_whole(&Root::new(&self.directory, draft.slot).draft(), &wire::encode(draft))?;
+            files::write_whole(
+                &SyncDirectory::new(&self.directory, draft.slot).draft(),
+                &wire::encode(draft),
+            )?;
         }
         archive::publish(name, &self.directory)?;
 
@@ -323,53 +351,61 @@ impl SnapshotTaker {
     }
 
     /// Offers the states whose votes have landed, and removes those that can never be offered.
-    fn certify(&self, finalized: &Bank) -> anyhow::Result<()> {
+    fn certify_drafts(&self, finalized: &Bank) -> anyhow::Result<()> {
         let pending_slot = self.pending.as_ref().map(|pending| pending.name.slot);
-        for root in Root::all_in(&self.directory) {
-            if root.offer().exists() || Some(root.slot.get()) == pending_slot {
-                continue;
+        for sync_directory in SyncDirectory::all_in(&self.directory) {
+            let is_pending = Some(sync_directory.slot.get()) == pending_slot;
+            if !sync_directory.offer().exists() && !is_pending {
+                self.certify_or_discard(&sync_directory, finalized)?;
             }
-            let blocks_after = self.blocks.slots_from(root.slot.next(), CERTIFIED_WITHIN.end).len();
-            if blocks_after < CERTIFIED_WITHIN.start && root.draft().exists() {
-                continue;
-            }
-
-            let Some(draft) = read_draft(&root) else {
-                root.remove();
-                continue;
-            };
-            let Some(offer) = draft.certified(&*self.blocks, finalized) else {
-                // Within the range, the votes may still land.
-                if !CERTIFIED_WITHIN.contains(&blocks_after) {
-                    root.remove();
-                }
-                continue;
-            };
-
-            let checkpoint = Checkpoint::join(offer.anchored_checkpoints());
-            root.publish(&wire::encode(&offer), &checkpoint)
-                .inspect_err(|_| root.remove())?;
-            tracing::info!(slot = %root.slot, parts = offer.root.parts.len(), %checkpoint, "state offered");
-            Root::prune(&self.directory, SystemTime::now());
         }
+        Ok(())
+    }
+
+    /// Turns a directory's draft into an offer, or removes the directory. Does neither while the votes may still land.
+    fn certify_or_discard(&self, sync_directory: &SyncDirectory, finalized: &Bank) -> anyhow::Result<()> {
+        let slot = sync_directory.slot;
+        let blocks_after = self.blocks.slots_from(slot.next(), DISCARD_AFTER_BLOCKS).len();
+        if blocks_after < CERTIFY_AFTER_BLOCKS && sync_directory.draft().exists() {
+            return Ok(());
+        }
+
+        let Some(draft) = read_draft(sync_directory) else {
+            sync_directory.remove();
+            return Ok(());
+        };
+        let Some(offer) = draft.certified(&*self.blocks, finalized) else {
+            let votes_may_still_land = (CERTIFY_AFTER_BLOCKS..DISCARD_AFTER_BLOCKS).contains(&blocks_after);
+            if !votes_may_still_land {
+                sync_directory.remove();
+            }
+            return Ok(());
+        };
+
+        let checkpoint = Checkpoint::join(offer.anchored_checkpoints());
+        sync_directory
+            .publish(&wire::encode(&offer), &checkpoint)
+            .inspect_err(|_| sync_directory.remove())?;
+        tracing::info!(%slot, parts = offer.root.parts.len(), %checkpoint, "state offered");
+        SyncDirectory::prune(&self.directory, SystemTime::now());
         Ok(())
     }
 
     /// Tells the node the slot of the oldest snapshot, because a node that joins from it needs every later block.
     fn report_oldest_snapshot(&self) {
         let archives = Name::all_in(&self.directory);
-        let roots = Root::all_in(&self.directory);
+        let sync_directories = SyncDirectory::all_in(&self.directory);
         let archive_slots = archives.iter().map(|name| Slot::new(name.slot));
-        let root_slots = roots.iter().map(|root| root.slot);
-        if let Some(oldest) = root_slots.chain(archive_slots).min() {
+        let sync_slots = sync_directories.iter().map(|directory| directory.slot);
+        if let Some(oldest) = sync_slots.chain(archive_slots).min() {
             let _ = self.shell.lanes.answer(Input::Serves { oldest });
         }
     }
 }
 
 /// `None` if the draft is missing or damaged.
-fn read_draft(root: &Root) -> Option<Draft> {
-    let bytes = fs::read(root.draft()).ok()?;
+fn read_draft(sync_directory: &SyncDirectory) -> Option<Draft> {
+    let bytes = fs::read(sync_directory.draft()).ok()?;
     wire::decode::<Draft>(&bytes).ok()
 }
 

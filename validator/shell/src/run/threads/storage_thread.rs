@@ -90,7 +90,8 @@ pub(crate) fn start(
     Ok((sender, thread))
 }
 
-/// After a failed write, nothing more is written or acknowledged, so the node never sends what is not durable.
+/// Serves the requests in order. After a failed write, nothing more is written or acknowledged, so the node never sends
+/// what is not durable.
 fn run(
     mut writer: Writer,
     tower: &ArcSwap<TowerFile>,
@@ -100,7 +101,7 @@ fn run(
     for request in requests {
         // Inject the `full-disk` and `slow-disk` faults.
         if let Some(node_faults) = shell.faults.node_faults() {
-            writer.commit(false)?;
+            writer.commit()?;
             anyhow::ensure!(
                 !node_faults.has(&Fault::FullDisk),
                 std::io::Error::from(std::io::ErrorKind::StorageFull)
@@ -116,8 +117,10 @@ fn run(
         let durable_id = match request {
             WriteRequest::Ledger { batch, durable } => {
                 writer.group.writes.extend(batch.writes);
-                if durable.is_some() || requests.is_empty() || writer.group.writes.len() >= GROUP_MAX {
-                    writer.commit(durable.is_some())?;
+                if durable.is_some() {
+                    writer.commit_durably()?;
+                } else if requests.is_empty() || writer.group.writes.len() >= GROUP_MAX {
+                    writer.commit()?;
                 }
                 durable
             }
@@ -127,7 +130,7 @@ fn run(
                 None
             }
             WriteRequest::Tower { id, bytes } => {
-                writer.commit(false)?;
+                writer.commit()?;
                 writer.disk.wait(|| tower.load().save(&bytes))?;
                 Some(id)
             }
@@ -136,7 +139,7 @@ fn run(
             let _ = shell.lanes.answer(Input::Durable { id });
         }
     }
-    writer.commit(true)
+    writer.commit_durably()
 }
 
 struct Writer {
@@ -151,11 +154,19 @@ struct Writer {
 }
 
 impl Writer {
-    fn commit(&mut self, durable: bool) -> anyhow::Result<()> {
+    /// Commits the group, without asking for durability.
+    fn commit(&mut self) -> anyhow::Result<()> {
         let batch = std::mem::take(&mut self.group);
-        if durable || !batch.is_empty() {
-            self.disk.wait(|| self.store.commit(&batch, durable))?;
+        if !batch.is_empty() {
+            self.disk.wait(|| self.store.commit(&batch, false))?;
         }
+        Ok(())
+    }
+
+    /// Commits the group durably. It does so even if the group is empty, because earlier commits may not be durable yet.
+    fn commit_durably(&mut self) -> anyhow::Result<()> {
+        let batch = std::mem::take(&mut self.group);
+        self.disk.wait(|| self.store.commit(&batch, true))?;
         Ok(())
     }
 
@@ -167,12 +178,12 @@ impl Writer {
             *space != Space::Slots
         });
         if must_commit_first {
-            self.commit(false)?;
+            self.commit()?;
         }
 
         let ledger = Ledger::new(Arc::<FjallStore>::clone(&self.store));
         self.group.writes.extend(ledger.block_batch(block)?.writes);
-        self.commit(false)?;
+        self.commit()?;
 
         self.unmerged_blocks += 1;
         self.unmerged_transactions += block.transactions.len();

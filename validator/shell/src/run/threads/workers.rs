@@ -35,7 +35,7 @@ struct Queue {
     not_full: Condvar,
     /// Batches that are waiting or running.
     unfinished: AtomicUsize,
-    values: Arc<ValueCache>,
+    gossip_cache: Arc<ValueCache>,
 }
 
 /// The batches that wait for a thread.
@@ -133,8 +133,9 @@ impl Workers {
             thread.spawn(move || {
                 let _guard = guard;
                 while let Some(jobs) = queue.take() {
+                    // This returns false once the node has stopped.
                     let deliver = |done| lanes.answer(Input::Done(done));
-                    let mut results = Job::run_all(jobs, &verifier, &queue.values);
+                    let mut results = Job::run_all(jobs, &verifier, &queue.gossip_cache);
                     let node_is_running = if throttle.is_on() {
                         // The jobs run as the iterator advances. No result may reach the node before the delay is over.
                         let results: Vec<_> = throttle.run_single_threaded(|| results.collect());
@@ -160,8 +161,8 @@ impl Workers {
     }
 
     /// The gossip values that the threads have verified lately.
-    pub(super) fn values(&self) -> Arc<ValueCache> {
-        Arc::clone(&self.queue.values)
+    pub(super) fn gossip_cache(&self) -> Arc<ValueCache> {
+        Arc::clone(&self.queue.gossip_cache)
     }
 
     /// Whether the result of every job has been delivered.

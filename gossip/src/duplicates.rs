@@ -3,6 +3,7 @@
 //! The node that publishes a proof is its *reporter*. Chunks belong together if they have the same reporter, slot,
 //! wallclock and number of chunks. They stay in the CRDS table, and we only remember their indexes there. When the last
 //! one arrives, we read all of them from the table, so the proof is incomplete if one was overwritten in the meantime.
+//! A complete proof is then *reported* to our own node, once for each reporter and slot.
 
 use crate::{
     context::Context,
@@ -49,6 +50,7 @@ struct Reporter {
     /// The sequence number of its latest chunk.
     last_heard: u64,
     partial: BTreeMap<u64, PartialProof>,
+    /// The slots whose proofs we have passed to our node.
     reported: BoundedMap<u64, ()>,
     /// The highest slot that was evicted from `reported`. Chunks up to this slot are ignored.
     floor: u64,
@@ -120,12 +122,19 @@ impl Reporter {
     }
 }
 
+/// The slots of interest: those above `root`, up to and including `last_slot`.
+#[derive(Clone, Copy, Debug)]
+struct Window {
+    root: u64,
+    last_slot: u64,
+}
+
 /// Assembles chunks into proofs, like Agave's `DuplicateShredHandler`.
 #[doc(alias = "DuplicateShredHandler")]
 #[derive(Debug, Default)]
 pub(crate) struct Duplicates {
-    /// The root and the last slot of interest.
-    window: Option<(u64, u64)>,
+    /// `None` until the root is known.
+    window: Option<Window>,
     reporters: BTreeMap<Pubkey, Reporter>,
     /// Numbers the chunks as they arrive, which gives the order of eviction.
     sequence: u64,
@@ -135,7 +144,10 @@ impl Duplicates {
     /// Sets the root. Only slots within `window` above it are of interest.
     pub(crate) fn set_root(&mut self, root: Slot, window: u64) {
         let root = root.get();
-        self.window = Some((root, root.saturating_add(window)));
+        self.window = Some(Window {
+            root,
+            last_slot: root.saturating_add(window),
+        });
         self.reporters.retain(|_, reporter| {
             reporter.set_root(root);
             !reporter.is_idle(root)
@@ -187,7 +199,7 @@ impl Duplicates {
         }
         let is_in_window = self
             .window
-            .is_some_and(|(root, last)| chunk.slot > root && chunk.slot <= last);
+            .is_some_and(|window| chunk.slot > window.root && chunk.slot <= window.last_slot);
         if !is_in_window {
             return Err(ChunkDrop::OutsideWindow);
         }
@@ -264,10 +276,12 @@ fn chunk_at<'a>(table: &'a Table, table_index: u16, sibling: &DuplicateShred) ->
     if is_same_proof { Some(chunk) } else { None }
 }
 
+/// Whether the table still has this chunk of the proof at `table_index`.
 fn is_stored_at(table: &Table, table_index: u16, chunk: &DuplicateShred) -> bool {
     chunk_at(table, table_index, chunk).is_some_and(|known| known.chunk_index == chunk.chunk_index)
 }
 
+/// Reads a proof's chunks from the table, and decodes them.
 fn join(table: &Table, chunk: &DuplicateShred, partial: &PartialProof) -> Result<DuplicateProof, ChunkDrop> {
     let chunks: Vec<&DuplicateShred> = partial
         .table_indexes

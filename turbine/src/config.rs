@@ -12,7 +12,8 @@ pub const SLOTS_MAX: usize = 16_384;
 /// farthest from replay is evicted, judged by its slot and by its position in that slot.
 pub const SETS_MAX: usize = 2_048;
 
-/// The most released FEC sets, or *marks*. A mark keeps one shred, and a bitmap of the shreds that were seen.
+/// The most released FEC sets, or *marks*. A set is released once its data has gone to replay. It then keeps only one
+/// shred, and a bitmap of the shreds that were seen.
 ///
 /// This is about 55 MB: enough for 32 full slots, or for [`SLOTS_MAX`] small ones. When full, the mark farthest from
 /// the root is evicted. Later shreds of its set are then dropped, so equivocation in that set goes unnoticed.
@@ -60,14 +61,14 @@ pub struct Versions {
 }
 
 impl Versions {
-    /// `now` is the current version. `earlier` lists the previous ones in ascending order, each with its last slot.
+    /// `earlier` lists the versions before `current` in ascending order, each with its last slot.
     #[must_use]
-    pub fn new(now: u16, earlier: Vec<(Slot, u16)>) -> Self {
+    pub fn new(current: u16, earlier: Vec<(Slot, u16)>) -> Self {
         assert!(
             earlier.is_sorted_by_key(|(last, _)| *last),
             "versions follow each other"
         );
-        Self { current: now, earlier }
+        Self { current, earlier }
     }
 
     /// The version of the shreds of a slot.

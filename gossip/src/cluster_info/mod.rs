@@ -5,6 +5,9 @@
 //!
 //! A value's *origin* is the node that signed it, and its *label* is its key in the table. An *instance* is one run of
 //! a node, and a contact info's `outset` is the time when that run started.
+//!
+//! Only very large simulations have a [`Roster`]: a fixed peer list that replaces discovery. It names a few *tracked*
+//! nodes, and only their values are gossiped. A real node has no roster, and so tracks every node.
 
 pub(crate) mod registry;
 mod roster;
@@ -14,7 +17,7 @@ use crate::wire::value::{CrdsData, CrdsValue, Kind, Label};
 use crate::wire::{contact::ContactInfo, duplicate::DuplicateProof};
 use crate::{config::GossipConfig, context::Context, drops::DropReason, ports::Effect};
 use crate::{ping::AddressSpace, publish::Publisher, push::StakeGate};
-use registry::{Outdated, Registry};
+use registry::{Refresh, Registry};
 use solana_transaction::versioned::VersionedTransaction;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::peer::{Addresses, Peer};
@@ -120,6 +123,7 @@ impl ClusterInfo {
         })
     }
 
+    /// Whether a node's values enter the table. Only a roster can exclude a node.
     fn is_tracked(&self, node: &Pubkey) -> bool {
         self.roster.as_ref().is_none_or(|roster| roster.tracks(node))
     }
@@ -128,14 +132,14 @@ impl ClusterInfo {
         self.gate = StakeGate::new(stakes.clone());
         self.publisher.set_stakes(&stakes);
         self.table.set_stakes(stakes);
-        self.registry.outdate(Outdated::Peers);
+        self.registry.request_refresh(Refresh::NextRound);
     }
 
     /// Joins an entrypoint's chain, unless we are on one already.
     pub(crate) fn adopt_shred_version(&mut self, shred_version: u16) {
         if self.shred_version == 0 {
             self.shred_version = shred_version;
-            self.registry.outdate(Outdated::Peers);
+            self.registry.request_refresh(Refresh::NextRound);
         }
     }
 
@@ -154,7 +158,7 @@ impl ClusterInfo {
         cx.metrics.expired += expired as u64;
         cx.metrics.evicted = self.table.evicted;
         if expired > 0 {
-            self.registry.outdate(Outdated::Peers);
+            self.registry.request_refresh(Refresh::NextRound);
         }
     }
 
@@ -197,6 +201,7 @@ impl ClusterInfo {
         verdict
     }
 
+    /// The checks of [`Self::filter`] for a value that another node signed.
     fn check_value(&self, now: Now, value: &CrdsValue, route: GossipRoute) -> Result<(), DropReason> {
         if !self.is_tracked(&value.origin()) {
             return Err(DropReason::UnknownOrigin);
@@ -220,15 +225,21 @@ impl ClusterInfo {
             return Err(DropReason::TooOld);
         }
 
-        let is_on_our_chain = match (value.contact(), known) {
+        self.check_chain(value, known)
+    }
+
+    /// Checks that a value's origin has our shred version. `known` is the origin's contact info in our table.
+    fn check_chain(&self, value: &CrdsValue, known: Option<&ContactInfo>) -> Result<(), DropReason> {
+        let is_acceptable = if let Some(contact) = value.contact() {
             // A known node may announce that it has left for another chain.
-            (Some(_), Some(_)) => true,
-            (Some(new), None) => self.shred_version == 0 || new.shred_version == self.shred_version,
-            (None, _) if self.roster.is_some() => true,
-            (None, Some(known)) => known.shred_version == self.shred_version,
-            (None, None) => return Err(DropReason::UnknownOrigin),
+            known.is_some() || self.shred_version == 0 || contact.shred_version == self.shred_version
+        } else if self.roster.is_some() {
+            // The roster already lists the origin, so we need no contact info from it.
+            true
+        } else {
+            known.ok_or(DropReason::UnknownOrigin)?.shred_version == self.shred_version
         };
-        if is_on_our_chain {
+        if is_acceptable {
             Ok(())
         } else {
             Err(DropReason::OtherChain)
@@ -249,6 +260,7 @@ impl ClusterInfo {
     ) -> Result<Option<SocketAddr>, DropReason> {
         let known = self.table.contact(&value.origin());
         let old_address = known.and_then(ContactInfo::gossip);
+        // A heartbeat is a contact info that repeats the previous one with a new wallclock.
         let is_heartbeat = known
             .zip(value.contact())
             .is_some_and(|(old, new)| new.differs_only_in_wallclock(old));
@@ -268,16 +280,16 @@ impl ClusterInfo {
             cx.metrics.pushed_in += 1;
         }
 
-        // A large cluster sends a hundred heartbeats per round, and none is worth rebuilding the peer list at once.
         match value.data() {
-            CrdsData::ContactInfo(_) if !is_heartbeat => self.registry.outdate(Outdated::Peers),
-            CrdsData::ContactInfo(_) | CrdsData::LowestSlot(..) => self.registry.outdate(Outdated::Seen),
+            CrdsData::ContactInfo(_) if !is_heartbeat => self.registry.request_refresh(Refresh::NextRound),
+            // A large cluster sends a hundred heartbeats per round, and none is worth rebuilding the peer list at once.
+            CrdsData::ContactInfo(_) | CrdsData::LowestSlot(..) => self.registry.request_refresh(Refresh::Eventually),
             _ => {}
         }
         Ok(old_address)
     }
 
-    /// Counts a pushed copy of a value, and returns how many arrived before it.
+    /// Counts a pushed copy of a value, and returns how many arrived before it. See [`Table::count_copy`].
     pub(crate) fn count_copy(&mut self, label: &Label, relayer: &Pubkey) -> u8 {
         self.table.count_copy(label, relayer)
     }
@@ -338,7 +350,7 @@ impl ClusterInfo {
 
     pub(crate) fn refresh_my_contact_info(&mut self, cx: &mut Context) {
         self.publish(cx, self.publisher.contact(self.shred_version));
-        self.registry.outdate(Outdated::Peers);
+        self.registry.request_refresh(Refresh::NextRound);
     }
 
     pub(crate) fn set_addresses(&mut self, cx: &mut Context, addresses: &Addresses) {
@@ -410,14 +422,16 @@ impl ClusterInfo {
 
     /// Republishes our values if the clock was set back, and returns by how much.
     ///
-    /// Replacing a value from the future takes an even later wallclock, which no peer would relay. So we come back as
-    /// a newer instance, whose contact info wins regardless of wallclock, and move votes and slots to other indexes.
+    /// Replacing a value from the future takes an even later wallclock, which no peer would relay. So
+    /// [`Publisher::restart`] makes us a newer instance, whose contact info wins regardless of wallclock, and gives our
+    /// next votes and `EpochSlots` other indexes. The values that are ahead are signed again at their old indexes.
     pub(crate) fn recover_from_clock_change(&mut self, cx: &mut Context) -> Option<Duration> {
         let ours = self.table.values_of(&self.id).map(|(_, entry)| &entry.value);
         let ahead: Vec<_> = ours
             .filter(|value| is_from_the_future(cx.now, value.wallclock()))
             .cloned()
             .collect();
+        // If no value is ahead, there is nothing to recover from.
         let latest = ahead.iter().map(|value| value.wallclock()).max()?;
 
         self.publisher.restart(cx.now);
@@ -436,6 +450,7 @@ impl ClusterInfo {
         current.max(self.publisher.earlier_wallclock(&label))
     }
 
+    /// Like [`Self::publish`], with a wallclock that is later than `previous_wallclock`.
     fn publish_after(&mut self, cx: &mut Context, data: CrdsData, previous_wallclock: Option<u64>) {
         let Some(value) = self.publisher.sign(cx.now, data, previous_wallclock) else {
             cx.metrics.unpublishable += 1;

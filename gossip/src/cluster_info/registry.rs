@@ -7,26 +7,27 @@ use crate::{ping::AddressSpace, table::Table};
 use std::{sync::Arc, time::Duration};
 use sundog_types::{Now, Pubkey, peer::Peer};
 
-/// The shortest time between refreshes for [`Outdated::Seen`]. In a large cluster, heartbeats arrive in every round.
+/// The shortest time between refreshes for [`Refresh::Eventually`]. In a large cluster, every round brings heartbeats:
+/// contact infos in which only the wallclock has changed.
 const HEARTBEAT_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The nodes with our shred version, including this one, sorted by identity.
 pub(crate) struct Registry {
     peers: Arc<Vec<Peer>>,
     space: AddressSpace,
-    outdated: Outdated,
+    pending: Refresh,
     refreshed_at: Now,
 }
 
-/// How much of the peer list is out of date, from least to most.
+/// How soon the peer list must be refreshed, from least to most urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Outdated {
+pub(crate) enum Refresh {
     /// The list is current.
-    No,
-    /// Only a peer's `last_seen` or `lowest_slot` has changed, which can wait.
-    Seen,
+    NotNeeded,
+    /// Only a peer's `last_seen` or `lowest_slot` has changed, which can wait for [`HEARTBEAT_REFRESH_INTERVAL`].
+    Eventually,
     /// A peer has joined or left, or its addresses or stake have changed.
-    Peers,
+    NextRound,
 }
 
 impl Registry {
@@ -36,7 +37,7 @@ impl Registry {
         Self {
             peers,
             space,
-            outdated: Outdated::Peers,
+            pending: Refresh::NextRound,
             refreshed_at: now,
         }
     }
@@ -47,24 +48,26 @@ impl Registry {
         &self.peers
     }
 
-    /// Marks the list as out of date.
-    pub(crate) fn outdate(&mut self, level: Outdated) {
-        self.outdated = self.outdated.max(level);
+    /// Marks the list as out of date. The most urgent request since the last refresh counts.
+    pub(crate) fn request_refresh(&mut self, when: Refresh) {
+        self.pending = self.pending.max(when);
     }
 
     /// Returns a new list if one is due.
     pub(crate) fn refresh(&mut self, now: Now, table: &Table, shred_version: u16) -> Option<Arc<Vec<Peer>>> {
-        let peers = match self.outdated {
-            Outdated::Peers => table
+        let peers = match self.pending {
+            Refresh::NextRound => table
                 .origins()
                 .filter_map(|id| self.read_peer(now, id, table, shred_version))
                 .collect(),
-            Outdated::Seen if now.since(self.refreshed_at) >= HEARTBEAT_REFRESH_INTERVAL => self.with_heartbeats(table),
-            Outdated::Seen | Outdated::No => return None,
+            Refresh::Eventually if now.since(self.refreshed_at) >= HEARTBEAT_REFRESH_INTERVAL => {
+                self.with_heartbeats(table)
+            }
+            Refresh::Eventually | Refresh::NotNeeded => return None,
         };
 
         self.peers = Arc::new(peers);
-        self.outdated = Outdated::No;
+        self.pending = Refresh::NotNeeded;
         self.refreshed_at = now;
         Some(self.peers.clone())
     }

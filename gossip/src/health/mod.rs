@@ -1,7 +1,7 @@
 //! Warns the operator about what isolates a node: clock skew, overload, a wrong shred version or silent entrypoints.
 //!
 //! Peers drop such a node's messages without a word, and Agave only counts the drops. Here, [`clocks`] compares our
-//! time with our peers', [`promptness`] rules out that we are merely slow, and [`trouble`] words the warnings.
+//! time with our peers', [`promptness`] rules out that we are merely slow, and [`warning`] words the warnings.
 
 pub(crate) mod clocks;
 pub(crate) mod promptness;

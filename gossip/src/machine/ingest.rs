@@ -102,6 +102,7 @@ impl Gossip {
         filter: &CrdsFilter,
         value: &CrdsValue,
     ) -> Result<(), DropReason> {
+        // `sanitize` also admits a caller with the retired kind of contact info, which we do not serve.
         let contact = value.contact().ok_or(DropReason::OtherChain)?;
         if contact.from == self.cluster.id() {
             self.cluster.check_duplicate_instance(&mut self.cx, value);
@@ -112,9 +113,12 @@ impl Gossip {
             return Err(DropReason::Address);
         }
 
-        // An unverified caller that advertises another address would cost two pings, which can outweigh its request.
         let is_verified = self.pings.check(&mut self.cx, (contact.from, from));
-        if (is_verified || contact.gossip() == Some(from)) && should_insert_caller(contact, self.cluster.table()) {
+
+        // Inserting a contact info pings the address that it advertises. An unverified caller that advertises another
+        // address would thus cost two pings, which can outweigh its request.
+        let may_insert = is_verified || contact.gossip() == Some(from);
+        if may_insert && should_insert_caller(contact, self.cluster.table()) {
             self.insert_contact(from, value, GossipRoute::PullRequest);
         }
 
@@ -205,7 +209,8 @@ impl Gossip {
                 if self.entrypoints.note_contact(peer) {
                     cluster.adopt_shred_version(peer.shred_version);
                 }
-                self.push.add_peer(cx, peer, peer.gossip() != old_address, cluster);
+                let has_moved = peer.gossip() != old_address;
+                self.push.add_peer(cx, peer, has_moved, cluster);
             }
             CrdsData::Vote(_, vote) => cx.effects.push(Effect::vote(vote)),
             CrdsData::EpochSlots(_, slots) => self.peer_slots.handle_epoch_slots(cx, slots, cluster.table()),

@@ -9,7 +9,7 @@ use sundog_types::ping::NodeAddress;
 /// Which addresses we talk to at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressSpace {
-    /// Only globally routable addresses.
+    /// No loopback addresses, and no private IPv4 addresses.
     Public,
     /// Loopback and private addresses too, for a cluster on one machine or one LAN.
     Private,

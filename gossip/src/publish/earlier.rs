@@ -76,7 +76,7 @@ impl PreviousRunValues {
     }
 
     /// Removes and returns the labels whose values we must republish now.
-    pub(crate) fn take_superseded(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
+    pub(crate) fn take_outranked(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
         let is_too_soon = self
             .last_republished
             .is_some_and(|at| now.since(at) < REPUBLISH_INTERVAL);

@@ -3,6 +3,9 @@
 //! An origin has a fixed number of indexes for its votes, `EpochSlots` and duplicate proof chunks, and a new value
 //! replaces the old one at its index. So this part also chooses each value's index. Values are built with a wallclock
 //! of zero, which [`Publisher::sign`] fills in.
+//!
+//! A *run*, or *instance*, lasts from one start of this node to the next. Peers keep the values of an earlier run, so
+//! we continue from their indexes and wallclocks.
 
 mod earlier;
 mod slots;
@@ -32,9 +35,9 @@ use votes::OwnVotes;
 #[derive(Clone, Copy, Debug, Default)]
 struct OwnLowest {
     slot: Slot,
-    /// The one published last, by this run or an earlier one.
+    /// The slot in our latest `LowestSlot` value, from this run or an earlier one.
     published: Slot,
-    /// Whether this run has published one.
+    /// Whether `published` is from this run.
     by_this_run: bool,
 }
 
@@ -51,6 +54,7 @@ pub(crate) struct Publisher {
     /// For each `DuplicateShred` index, the slot of the proof whose chunk is there. This is a ring, so a new proof
     /// overwrites the oldest.
     duplicates: Vec<Option<Slot>>,
+    /// The index for the next chunk.
     next_duplicate: u16,
     /// The wallclock and index of the newest chunk from an earlier run.
     earlier_duplicate: Option<(u64, u16)>,
@@ -93,7 +97,8 @@ impl Publisher {
         self.contact.outset_us = self.contact.outset_us.saturating_add(1);
     }
 
-    /// Starts again as a later instance, after our clock was far ahead and is corrected.
+    /// Starts again as a later instance, after our clock was far ahead and is corrected. Our next votes and
+    /// `EpochSlots` get other indexes, because peers may hold values with later wallclocks at the current ones.
     pub(crate) fn restart(&mut self, now: Now) {
         self.contact.outset_us = self.contact.outset_us.saturating_add(1);
         self.votes.restart();
@@ -248,7 +253,7 @@ impl Publisher {
 
     /// The kind and index of each value that we must sign again, because one from an earlier run outranks it.
     pub(crate) fn republish_due(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
-        self.earlier.take_superseded(now)
+        self.earlier.take_outranked(now)
     }
 
     /// The label under which `data` will be stored.

@@ -30,11 +30,11 @@ pub(crate) const PENDING_MAX: usize = SLOTS_PER_PART as usize;
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long a voting node holds back a completed slot, because it expects to vote for it.
-const VOTE_WAIT: Duration = Duration::from_millis(300);
+const WAIT_BEFORE_VOTE: Duration = Duration::from_millis(300);
 
 /// How long a slot waits once we have voted for it. The vote tells leaders and repair that we have the block, so the
 /// announcement matters only to nodes that are far behind.
-const VOTED_WAIT: Duration = Duration::from_secs(5);
+const WAIT_AFTER_VOTE: Duration = Duration::from_secs(5);
 
 /// How long a new instance waits before it publishes slots. Its first pulls bring any `EpochSlots` from an earlier run,
 /// and so tell it at which index to continue.
@@ -151,8 +151,8 @@ impl OwnSlots {
 
     /// Queues these slots to be published.
     pub(crate) fn queue(&mut self, now: Now, slots: &[Slot]) {
-        let is_voting = self.last_vote.is_some_and(|at| now.since(at) < VOTED_WAIT);
-        let deadline = if is_voting { now.after(VOTE_WAIT) } else { now };
+        let is_voting = self.last_vote.is_some_and(|at| now.since(at) < WAIT_AFTER_VOTE);
+        let deadline = if is_voting { now.after(WAIT_BEFORE_VOTE) } else { now };
         for slot in slots {
             let evicted = self.pending.insert(slot.get(), deadline);
             self.dropped += u64::from(evicted.is_some());
@@ -163,7 +163,7 @@ impl OwnSlots {
     pub(crate) fn note_vote(&mut self, now: Now, slot: Slot) {
         self.last_vote = Some(now);
         if let Some(deadline) = self.pending.get_mut(&slot.get()) {
-            *deadline = now.after(VOTED_WAIT);
+            *deadline = now.after(WAIT_AFTER_VOTE);
         }
     }
 

@@ -4,7 +4,8 @@
 //! us which node listens there. If that node goes silent or moves, we start over.
 //!
 //! A *known peer* was saved by our previous run. Known peers get us into the cluster when the entrypoints are down, and
-//! reconnect its halves after a partition.
+//! reconnect its halves after a partition. While we are alone, the *fallback* tries them in batches. Otherwise, we
+//! occasionally *probe* one that is missing from the table, by pulling from it.
 
 use crate::config::{GossipConfig, KnownPeer};
 use crate::{health::HealthWarning, table::Table, wire::contact::ContactInfo};
@@ -161,7 +162,8 @@ impl Entrypoints {
         self.probed
     }
 
-    /// Any peer will do for an isolated node, so it goes through the list quickly and backs off only after each pass.
+    /// The next known peers to try. Any peer will do for an isolated node, so it goes through the list quickly and
+    /// backs off only after each pass.
     fn next_fallback_batch(&mut self, now: Now) -> Vec<SocketAddr> {
         let passes = u32::try_from(self.fallback_cursor / self.known.len()).unwrap_or(u32::MAX);
         self.next_known_pull = now.after(backoff(passes));

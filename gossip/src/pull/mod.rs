@@ -30,6 +30,9 @@ pub(crate) use response::{check_caller, should_insert_caller};
 /// A peer that has been silent for longer is probably offline.
 const ACTIVE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How many times likelier a live peer is to be sampled than a silent one with the same stake.
+const LIVE_WEIGHT: u64 = 16;
+
 /// Sends pull requests, and serves those of other nodes.
 #[doc(alias = "CrdsGossipPull")]
 pub struct Pull {
@@ -83,8 +86,8 @@ impl Pull {
         }
     }
 
-    /// We do not know an entrypoint's client yet, so it may get both filter sizes. Sundog responds to the small one
-    /// with its whole table, while Agave responds only to the large one.
+    /// Sends a request to an entrypoint. We do not know its client yet, so it may get both filter sizes. Sundog
+    /// responds to the small one with its whole table, while Agave responds only to the large one.
     pub(crate) fn pull_from_entrypoint(&self, cx: &mut Context, address: SocketAddr, cluster: &ClusterInfo) {
         self.send_one_request(cx, address, cluster, self.filter_items_min);
         if self.is_filter_too_small_for_agave() {
@@ -150,7 +153,11 @@ pub(crate) fn choose_peer<'a>(now: Now, our_id: &Pubkey, peers: &'a [Peer], rng:
 
         // A silent validator may only be partitioned from us, so it keeps a small chance.
         let stake_weight = (u64::from(stake_bucket(peer.stake)) + 1).pow(2);
-        if is_silent { stake_weight } else { 16 * stake_weight }
+        if is_silent {
+            stake_weight
+        } else {
+            LIVE_WEIGHT * stake_weight
+        }
     };
     sample_index(peers.iter().map(weight), rng).map(|index| &peers[index])
 }

@@ -2,6 +2,8 @@
 //!
 //! A name may get other addresses at any time, as it does when a pod restarts. The caller does the lookups, and passes
 //! the resulting addresses to [`Gossip::set_entrypoints`](crate::Gossip::set_entrypoints).
+//!
+//! A name is *silent* if it has no address, or has one at which no peer was recently seen.
 
 use super::entrypoints::SILENT_AFTER;
 use std::{net::SocketAddr, time::Duration};
@@ -119,6 +121,8 @@ impl EntrypointNames {
 }
 
 impl Name {
+    /// Whether to look this name up now. This also resets the backoff if all its addresses respond, and otherwise
+    /// doubles it with each lookup.
     fn is_due(&mut self, now: Now, peers: &[Peer]) -> bool {
         let Lookup::EndedAt(ended) = self.lookup else {
             return self.lookup == Lookup::Due;

@@ -25,7 +25,8 @@ const JITTER_MS: u64 = 3_750;
 /// How long a push takes to reach the whole cluster.
 const PUSH_LATENCY_MS: u64 = 600;
 
-/// The most scan tokens that one request may spend.
+/// The most tokens of the scan budget that one request may spend. A token pays for testing one value against an honest
+/// filter.
 const SCAN_MAX: u64 = 8_192;
 
 /// Each key of a Bloom filter costs us a hash per value, and one scan token pays for this many. An honest filter has
@@ -175,6 +176,7 @@ impl Pull {
         self.scan_budget
             .try_spend(now, request.caller, scanned * cost_per_value);
 
+        // A scan that stops at `SCAN_MAX`, or at the end of the range, was not cut short by the budget.
         let is_out_of_budget = scanned == limit && limit < SCAN_MAX / cost_per_value;
         (missing, is_out_of_budget && values.next().is_some())
     }

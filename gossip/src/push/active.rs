@@ -1,8 +1,9 @@
 //! Chooses the peers that we push to: Agave's `PushActiveSet` (protocol/gossip.md#push).
 //!
-//! High-stake nodes need each other's values most, and can be trusted to relay them. So each stake bucket has its own
-//! peers, and a value uses the bucket of the smaller of our stake and its origin's. Buckets above our own are never
-//! used, so we do not keep them. Each rotation replaces only a few of a bucket's peers.
+//! High-stake nodes need each other's values most, and can be trusted to relay them. So stakes are divided into
+//! *buckets* by their logarithm, and each bucket has its own *active* peers. A value uses the bucket of the smaller of
+//! our stake and its origin's. Buckets above our own are never used, so we do not keep them. A periodic *rotation*
+//! replaces a few of each bucket's peers.
 //!
 //! If peers were drawn by stake alone, hardly one in a hundred would be unstaked. Values would then reach unstaked
 //! nodes over so few links that some would arrive late. So, unlike Agave, we draw a quarter of the peers uniformly.
@@ -16,6 +17,7 @@ use sundog_types::{LAMPORTS_PER_SOL, Now, Pubkey, bounded::held_by, peer::Peer};
 
 /// How many buckets stakes are divided into.
 pub(crate) const BUCKETS: usize = 25;
+const HIGHEST_BUCKET: u32 = BUCKETS as u32 - 1;
 
 /// Peers of one bucket: a few more than [`crate::config::FANOUT`], because peers may have pruned some origins.
 pub const ACTIVE_MAX: usize = 12;
@@ -49,6 +51,7 @@ const SAMPLING_ATTEMPTS: usize = 64;
 /// The most candidates that one rotation draws for a bucket. Unverified ones are pinged and skipped.
 const DRAWS_MAX: usize = 4 * ACTIVE_MAX;
 
+/// One of a bucket's peers.
 #[derive(Clone, Debug)]
 struct Active {
     peer: Pubkey,
@@ -216,6 +219,7 @@ impl Entry {
             } else {
                 Chosen::ByStake
             };
+            // All stakes weigh the same in bucket 0, so its weights give a uniform draw.
             let weight_bucket = if chosen == Chosen::Uniformly { 0 } else { bucket };
             let Some(peer) = candidates.draw(weight_bucket, &self.peers, rng) else {
                 break;
@@ -394,12 +398,12 @@ impl ActiveSet {
 pub(crate) const ACTIVE_BYTES_MAX: usize = BUCKETS
     * (2 * size_of::<Entry>() + 2 * (ACTIVE_MAX + 1) * size_of::<Active>() + held_by::<Pubkey, u16>(PRUNED_MAX));
 
-/// The bit length of a stake in SOL, at most 24.
+/// A stake's bucket: its bit length in SOL, up to [`HIGHEST_BUCKET`].
 #[must_use]
 pub(crate) const fn stake_bucket(lamports: u64) -> u32 {
     let sol = lamports / LAMPORTS_PER_SOL;
     let bits = u64::BITS - sol.leading_zeros();
-    if bits < 24 { bits } else { 24 }
+    if bits < HIGHEST_BUCKET { bits } else { HIGHEST_BUCKET }
 }
 
 #[cfg(test)]

@@ -5,8 +5,9 @@
 
 use super::received::{PRUNES_PER_ROUND, Reliability};
 use super::{Push, View};
+use crate::table::{Table, UNCOUNTED_COPY};
 use crate::wire::{Protocol, Prune, value::Label};
-use crate::{cluster_info::ClusterInfo, context::Context, drops::DropReason, table::Table};
+use crate::{cluster_info::ClusterInfo, context::Context, drops::DropReason};
 use sundog_types::{Pubkey, sign::Sign};
 
 /// Older prunes are ignored, so that a recorded one cannot be replayed. Agave uses the same timeout.
@@ -38,7 +39,7 @@ impl Push {
         // The table has no count for a value that was already replaced, but this copy is certainly late.
         let is_stale = outcome == Err(DropReason::Stale);
         let earlier_copies = if is_stale {
-            u8::MAX
+            UNCOUNTED_COPY
         } else {
             cluster.count_copy(&label, &relayer)
         };
@@ -52,7 +53,7 @@ impl Push {
         let reliability = self.received.reliability(&label.origin);
         self.loss.note(reliability == Reliability::Gap);
 
-        // On a lossy network, a short run without gaps is just luck.
+        // On a lossy network, it is just luck if no relayer misses any of a few values.
         let may_prune_early = reliability == Reliability::Prunable && !self.loss.is_lossy();
         if has_enough_samples || may_prune_early {
             self.queue_prunes(&label.origin, cluster.table());

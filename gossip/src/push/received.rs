@@ -1,7 +1,7 @@
 //! Scores the relayers of each origin, and decides which to prune: Agave's `ReceivedCache` (protocol/gossip.md#push).
 //!
-//! A relayer's score is how often it was the first or second to deliver one of the origin's values. After twenty new
-//! values, we keep the best relayers and prune the rest.
+//! A *relayer* is a peer that pushes an origin's values to us. Its score is how often its copy was *timely*: the first
+//! or second to arrive. After twenty new values, we rank the relayers, keep the best and prune the rest.
 //!
 //! Agave keeps two, or more until they have enough stake. Under packet loss, two are too few: at 30% loss, both miss
 //! one value in eleven, which then arrives seconds later by pull. So we also count how many values each relayer
@@ -9,9 +9,9 @@
 //! and four at 30%. A relayer that we do not prune simply continues, so this needs no support from peers.
 //!
 //! Without loss, we do not need twenty values. We prune as soon as the relayers have delivered enough copies between
-//! them without missing one.
+//! them without a *gap*: a value that a relayer missed between two that it delivered.
 
-use crate::table::ORIGINS_MAX;
+use crate::table::{ORIGINS_MAX, UNCOUNTED_COPY};
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 use sundog_types::{
     Now, Pubkey,
@@ -39,9 +39,11 @@ pub(crate) const PRUNES_PER_ROUND: usize = 64;
 const VALUES_PER_RANKING: u32 = 20;
 
 /// They are ranked early once they have delivered this many copies between them without a gap, which happens one time
-/// in twelve at 10% loss. They must also have raced for [`RACES_MIN`] values.
+/// in twelve at 10% loss.
 const GAPLESS_COPIES: u32 = 24;
-const RACES_MIN: u32 = 4;
+
+/// An early ranking also needs this many values before the newest, whose copies may still be on their way.
+const EARLY_VALUES_MIN: u32 = 4;
 
 /// The first this many copies of a value score for their relayers.
 const TIMELY_COPIES: u8 = 2;
@@ -115,8 +117,7 @@ impl OriginScores {
 
         let is_timely = copies_before < TIMELY_COPIES;
         let score = u32::from(is_timely);
-        // `u8::MAX` marks a stale or repeated copy, which is no delivery.
-        let delivered = u32::from(copies_before < u8::MAX);
+        let delivered = u32::from(copies_before != UNCOUNTED_COPY);
         if let Some(known) = self.relayers.iter_mut().find(|known| known.node == *relayer) {
             known.score = known.score.saturating_add(score);
             known.delivered = known.delivered.saturating_add(delivered);
@@ -154,7 +155,7 @@ impl OriginScores {
             .iter()
             .filter(|relayer| relayer.is_active(self.values))
             .count();
-        let is_conclusive = self.values > RACES_MIN && gapless_copies >= GAPLESS_COPIES;
+        let is_conclusive = self.values > EARLY_VALUES_MIN && gapless_copies >= GAPLESS_COPIES;
         if is_conclusive && active > KEPT_MIN {
             Reliability::Prunable
         } else {

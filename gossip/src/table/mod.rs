@@ -1,6 +1,8 @@
 //! The CRDS table, which holds the newest value for each label: Agave's `Crds` (protocol/gossip.md#table).
 //!
-//! It has three indexes, which share one copy of each value:
+//! A value's *label* is its kind, its index, and its *origin*: the node that signed it.
+//!
+//! The table has three indexes, which share one copy of each value:
 //!
 //! | index | key | used for |
 //! |---|---|---|
@@ -47,6 +49,9 @@ const REFUSED_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long the values of a silent unstaked node are kept, once the stakes are known.
 pub(crate) const UNSTAKED_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Stands in for the number of earlier copies if a pushed copy is stale or repeated, and so earns its relayer nothing.
+pub(crate) const UNCOUNTED_COPY: u8 = u8::MAX;
 
 /// Stakes by node, in lamports.
 pub type Stakes = Arc<BTreeMap<Pubkey, u64>>;
@@ -226,6 +231,7 @@ impl Table {
         self.purged.push_back((now, *hash));
     }
 
+    /// Removes one value, and its origin too if that has no others.
     fn remove(&mut self, now: Now, node: &Pubkey, key: &KindAndIndex) {
         let Some(origin) = self.origins.get_mut(node) else {
             return;
@@ -262,6 +268,7 @@ impl Table {
         true
     }
 
+    /// Removes all values of a node to make room.
     fn evict(&mut self, now: Now, node: &Pubkey) {
         let keys: Vec<KindAndIndex> = self
             .values_of(node)
@@ -396,11 +403,11 @@ impl Table {
     }
 
     /// Counts a pushed copy of the value with this label, and returns how many came before it. A repeated copy from the
-    /// first relayer is not counted and gets `u8::MAX`, so that it cannot also score as the second.
+    /// first relayer is not counted and gets [`UNCOUNTED_COPY`], so that it cannot also score as the second.
     pub(crate) fn count_copy(&mut self, label: &Label, relayer: &Pubkey) -> u8 {
         let origin = self.origins.get_mut(&label.origin);
         let Some(stored) = origin.and_then(|origin| origin.values.get_mut(&(label.kind, label.index))) else {
-            return u8::MAX;
+            return UNCOUNTED_COPY;
         };
         let (head, _) = relayer.as_array().split_first_chunk::<4>().expect("a key has 32 bytes");
         let relayer = u32::from_le_bytes(*head);
@@ -409,7 +416,7 @@ impl Table {
         if earlier_copies == 0 {
             stored.pushed.first_relayer = relayer;
         } else if stored.pushed.first_relayer == relayer {
-            return u8::MAX;
+            return UNCOUNTED_COPY;
         }
         stored.pushed.count = earlier_copies.saturating_add(1);
         earlier_copies

@@ -10,6 +10,9 @@ use sundog_types::{
     read::write_varint,
 };
 
+/// The key of the gossip socket.
+const GOSSIP_KEY: u8 = 0;
+
 /// The key of the socket for Alpenglow's votes and certificates.
 pub(crate) const ALPENGLOW_KEY: u8 = 13;
 
@@ -130,7 +133,7 @@ impl ContactInfo {
     /// The node's gossip address.
     #[must_use]
     pub fn gossip(&self) -> Option<SocketAddr> {
-        self.socket(0)
+        self.socket(GOSSIP_KEY)
     }
 
     /// All usable sockets that pass `allowed`.

@@ -184,7 +184,7 @@ impl Protocol {
     /// Like [`Self::decode`], but asks `known` for the value that the remaining bytes start with before it decodes one.
     pub(crate) fn decode_with(bytes: &[u8], known: impl Fn(&[u8]) -> Option<CrdsValue>) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(&bytes[..bytes.len().min(PACKET_BYTES)]);
-        let message = match reader.u32()? {
+        let new_message = match reader.u32()? {
             tag if tag == Carrier::PullResponse as u32 => Self::PullResponse,
             tag if tag == Carrier::Push as u32 => Self::PushMessage,
             _ => return Self::decode(bytes),
@@ -200,7 +200,7 @@ impl Protocol {
             Ok(value)
         })?;
         reader.finish()?;
-        Ok(message(from, values))
+        Ok(new_message(from, values))
     }
 
     /// Encodes the message as a datagram.

@@ -1,7 +1,8 @@
 //! Sends the shreds of our own blocks.
 //!
 //! Like Agave's `BroadcastStage`, it sends each shred to the root of that shred's tree, and a copy to the next leader,
-//! which must have the block before it can begin its own. An instant cluster that is small enough skips the tree.
+//! which must have the block before it can begin its own. If direct broadcast is allowed, the leader of a small cluster
+//! skips the tree and sends to every node.
 
 use crate::{FecSet, SendKind, cluster_nodes::ClusterNodesCache, context::Context, shredder::padding};
 use bytes::Bytes;

@@ -150,7 +150,7 @@ impl ClusterNodesCache {
             .is_some_and(|stake| *stake > 0)
     }
 
-    /// Whether the cluster can do without trees. One that was given a fanout is meant to use them.
+    /// Whether the cluster is small enough to do without trees. A cluster with a configured fanout always uses them.
     pub(crate) fn is_small(&self) -> bool {
         self.config.fanout.is_none() && self.contacts.len() <= SMALL_CLUSTER
     }

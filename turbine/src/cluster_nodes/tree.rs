@@ -42,8 +42,7 @@ pub fn fanout(slot: Slot, gates: Gates) -> usize {
         return FANOUT;
     }
 
-    let extended = gates.has(Gate::ExtendedFanoutExperiments);
-    let (plain, larger) = match slot.get() % EXPERIMENT_PERIOD {
+    let (original_fanout, extended_fanout) = match slot.get() % EXPERIMENT_PERIOD {
         11 => (64, 1_152),
         61 => (768, 1_280),
         111 => (128, 1_024),
@@ -53,7 +52,11 @@ pub fn fanout(slot: Slot, gates: Gates) -> usize {
         311 => (384, 768),
         _ => (FANOUT, FANOUT),
     };
-    if extended { larger } else { plain }
+    if gates.has(Gate::ExtendedFanoutExperiments) {
+        extended_fanout
+    } else {
+        original_fanout
+    }
 }
 
 /// The random number generator that draws the trees of an epoch.
@@ -248,13 +251,13 @@ impl ClusterNodes {
 
         // The shuffle is drawn lazily, and most nodes are leaves. If two layers hold the whole cluster, a node that is
         // not in the first has no children, so we can stop drawing there.
-        let two_layers = fanout.saturating_mul(fanout).saturating_add(fanout).saturating_add(1);
-        let last_parent = if self.nodes.len() <= two_layers {
+        let two_layer_capacity = fanout.saturating_mul(fanout).saturating_add(fanout).saturating_add(1);
+        let last_position_with_children = if self.nodes.len() <= two_layer_capacity {
             fanout
         } else {
             self.nodes.len()
         };
-        let Some(position) = order.position_of(index, last_parent) else {
+        let Some(position) = order.position_of(index, last_position_with_children) else {
             return Some(Hop {
                 depth: 2,
                 children: Vec::new(),
@@ -274,8 +277,8 @@ impl ClusterNodes {
     #[must_use]
     pub fn parent(&self, order: &mut Order, node: &Pubkey, fanout: usize) -> Option<Pubkey> {
         let position = order.position_of(*self.indexes.get(node)?, usize::MAX)?;
-        let above = order.at(parent_position(position, fanout)?)?;
-        Some(self.nodes[above].key)
+        let parent_index = order.at(parent_position(position, fanout)?)?;
+        Some(self.nodes[parent_index].key)
     }
 }
 
@@ -353,6 +356,7 @@ impl Order {
         8 * self.positions.len() + drawing
     }
 
+    /// Draws the node for the next position. Returns `None` if the shuffle is exhausted.
     fn draw_next(&mut self) -> Option<()> {
         let Some(index) = self.rest.as_mut()?.next() else {
             self.rest = None;

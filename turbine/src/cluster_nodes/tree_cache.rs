@@ -3,6 +3,8 @@
 //! ```text
 //! stakes by node + contacts --> list of nodes --> one shuffled order per shred
 //! ```
+//!
+//! An *order* is the stake-weighted shuffle that gives each node its position in one shred's tree.
 
 use super::tree::{ClusterNodes, Order, TreeRng};
 use crate::ports::Route;
@@ -58,6 +60,7 @@ type OrderKey = (Hash, ShredId, Pubkey, bool);
 /// so the address cannot be reused.
 pub struct TreeCache {
     orders_max: usize,
+    /// A simulation's fixed list of peers, which replaces the ones from gossip.
     registry: Option<Arc<Vec<Peer>>>,
     tables: Mutex<Tables>,
 }

@@ -62,7 +62,8 @@ impl ShredFilter {
         let slot = shred.slot();
         let bounds = self.bounds(cx, slot, root, nodes);
 
-        // `filter` repeats these, but it needs the epoch, and a stray shred should not count as an unknown epoch.
+        // `filter` repeats these three checks, but needs the slot's epoch. They come first so that a shred from another
+        // chain or a distant slot is counted as that, and not as one of an unknown epoch.
         if shred.version() != bounds.shred_version {
             return Err(ShredDrop::ShredVersion.into());
         }
@@ -100,6 +101,7 @@ impl ShredFilter {
         true
     }
 
+    /// The slots and the shred version that we accept. The caller fills in the feature gates of the slot's epoch.
     fn bounds(&self, cx: &Context, slot: Slot, root: Slot, nodes: &ClusterNodesCache) -> FilterContext {
         let max_slot = highest_slot(cx.tip, nodes.slots_in_epoch(cx.tip));
         FilterContext {

@@ -67,6 +67,7 @@ impl Turbine {
         }
     }
 
+    /// Inserts a shred whose leader's signature is valid, unless it must first wait for a check of our tree parent's.
     fn verify_retransmitter(&mut self, shred: Shred<Signed>, source: ArrivalPath) {
         // A shred that did not come through the tree has no parent's signature to check.
         if self.broadcast.is_direct(&self.nodes) || self.is_from_leader(&shred, source) {
@@ -93,6 +94,7 @@ impl Turbine {
         self.nodes.leader(shred.slot()) == Some(peer)
     }
 
+    /// Like [`Self::insert`], but drops the shred if its slot is rooted.
     pub(super) fn insert_above_root(&mut self, shred: Shred<Signed>, source: ArrivalPath) {
         if shred.slot() > self.window.root() {
             self.insert(shred, source);
@@ -113,6 +115,8 @@ impl Turbine {
             repair,
             ..
         } = self;
+
+        // In a small cluster, leaders may send straight to every node, and then nobody retransmits.
         let uses_tree = !broadcast.is_direct(nodes);
         if uses_tree && !matches!(source, ArrivalPath::Own | ArrivalPath::Stored) {
             shred = retransmit.resign(shred);
@@ -135,6 +139,7 @@ impl Turbine {
             }
         }
 
+        // Retransmitting also tells us our layer in the shred's tree, which the timeline records.
         let mut layer = 0;
         if uses_tree {
             match source {
@@ -163,6 +168,7 @@ impl Turbine {
         }
     }
 
+    /// Inserts the shreds that a recovery job returned, and starts the jobs that were waiting for the pool.
     pub(super) fn insert_recovered(&mut self, job: u64, outcome: Result<Vec<Shred<Signed>>, RecoverError>) {
         let root = self.window.root();
         let are_valid = |cx: &mut _, shreds: &[_]| self.filter.accepts_recovered(cx, shreds, root, &self.nodes);

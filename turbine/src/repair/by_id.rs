@@ -139,6 +139,7 @@ impl Fetch {
         }
     }
 
+    /// Keeps a data shred if its leader signed it and it is from the proven set at `index`. Returns whether it is kept.
     fn accept_shred(&mut self, index: u32, bytes: Bytes) -> bool {
         let Ok(shred) = Shred::raw(bytes).parse() else {
             return false;
@@ -288,6 +289,8 @@ impl BlockFetcher {
                 let Some(peer) = peers.pick(now, &mut self.rng, block.slot, failed_server) else {
                     break;
                 };
+
+                // If the nonce is taken, the request stays at the front of the queue, and we draw again.
                 let nonce = self.rng.r#gen();
                 if fetch.outstanding.contains_key(&nonce) {
                     continue;

@@ -1,7 +1,11 @@
 //! Decides which shreds to request on each tick (protocol/turbine.md#repair-timing). Agave: `generate_repairs_for_slot`.
 //!
-//! Orphans come first, because nothing above them can be replayed. Then come the slots that the node has asked for, and
-//! then all other incomplete slots, from the root upward.
+//! An *orphan* is a slot that we need but have no shred of. Orphans come first, because nothing above them can be
+//! replayed. Then come the *wanted* slots, which the node has asked for, and then all other incomplete slots, from the
+//! root upward.
+//!
+//! A slot is repaired in *rounds*, each of which requests the shreds that are overdue by then. A slot is *late* once
+//! the tip is so far past it that all of its shreds are overdue.
 
 use super::pace::{Due, slot_retry_delay};
 use super::{RepairService, wire::RepairType};
@@ -30,6 +34,7 @@ pub(super) struct Backoff {
 }
 
 impl RepairService {
+    /// Sends one tick's requests, within the repair budget.
     pub(super) fn request_missing(&mut self, cx: &mut Context, window: &WindowService) {
         self.backoffs
             .retain(|slot, _| window.block(*slot).is_some_and(Block::is_incomplete));
@@ -152,7 +157,7 @@ impl RepairService {
         repair_types
     }
 
-    /// A slot that we have not repaired yet is left to Turbine for a while.
+    /// A slot's backoff. If we have not repaired the slot yet, its first round waits for Turbine to deliver.
     fn backoff(&self, slot: Slot, block: &Block) -> Backoff {
         let retry_at = block.first_shred_at().after(self.config.patience);
         self.backoffs.get(&slot).copied().unwrap_or(Backoff {
@@ -181,7 +186,8 @@ impl RepairService {
         backoff.fruitless_rounds = 0;
     }
 
-    /// When the next slot is due, if we are only watching recent blocks arrive. Otherwise every tick matters.
+    /// When the next slot is due for a round, if we are only watching recent blocks arrive. Returns `None` if any tick
+    /// may have work: a slot is absent or late, or a request can time out.
     pub(super) fn quiet_until(&self, tip: Slot, window: &WindowService) -> Option<Now> {
         let lacks_wanted = self.wanted.iter().any(|slot| window.block(*slot).is_none());
         if lacks_wanted || !window.orphans().is_empty() || !self.deadlines.is_empty() {
@@ -205,10 +211,12 @@ fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<Repa
     let end = block.unconsumed().end;
     for first in block.unconsumed().step_by(SET_LEN as usize) {
         let index = FecSetIndex::new(first);
-        let is_due = due == Due::All
-            || block
+        let is_due = match due {
+            Due::All => true,
+            Due::Ticks(due_ticks) => block
                 .sent_by_tick(index)
-                .is_some_and(|tick| Due::Ticks(tick.into()) <= due);
+                .is_some_and(|tick| u64::from(tick) <= due_ticks),
+        };
         if !is_due || repair_types.len() >= SHREDS_PER_SLOT_MAX {
             break;
         }

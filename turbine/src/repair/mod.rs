@@ -53,7 +53,9 @@ pub(crate) struct RepairService {
     outstanding: Recent<u32, Outstanding>,
     /// When the response to each nonce is due.
     deadlines: BoundedMap<(Now, u32), ()>,
+    /// When we may repeat each recent request, and which peer got it last.
     attempts: Recent<RepairType, Attempt>,
+    /// Limits how many ping signatures we verify.
     ping_checks: Bucket,
 
     ancestor_hashes: AncestorQueries,
@@ -114,7 +116,8 @@ impl RepairService {
         from: SocketAddr,
         bytes: &Bytes,
     ) -> Result<Option<(Bytes, Pubkey)>, Refusal> {
-        // A ping is recognized by its length alone. A Merkle proof can have the same length, so try its nonce first.
+        // A ping is recognized by its length alone. A response about a block id can have the same length, so we first
+        // check whether the datagram ends with the nonce of such a request.
         let mut response = split_shred_response(bytes);
         if let Some(response) = response.take_if(|(_, nonce)| self.blocks.expects(*nonce)) {
             self.blocks.handle_response(cx.now, from, response, &mut self.peers)?;
@@ -218,8 +221,9 @@ impl RepairService {
                 .wanted
                 .iter()
                 .any(|slot| *slot >= self.first_slot && window.block(*slot).is_none());
+        let can_request_shreds = lacks_shreds && !self.peers.is_empty();
 
-        (self.peers.is_empty() || !lacks_shreds) && self.ancestor_hashes.is_idle() && self.blocks.is_idle()
+        !can_request_shreds && self.ancestor_hashes.is_idle() && self.blocks.is_idle()
     }
 }
 

@@ -22,12 +22,16 @@ pub(crate) const SILENT_AFTER_TIMEOUTS: u32 = 16;
 /// The reliability, per mille, that a fast peer needs. Otherwise a nearby peer could attract most requests and ignore
 /// them.
 pub(crate) const FAST_RELIABILITY_MIN: u32 = 500;
+/// The reliability of a peer that always responds, per mille.
+const FULL_RELIABILITY: u32 = 1_000;
 /// How long after our last request to a peer we still answer its pings.
 const PING_WINDOW: Duration = Duration::from_secs(10);
 /// The shortest time between two pongs to a peer.
 const PONG_INTERVAL: Duration = Duration::from_millis(100);
 /// The timeout for a peer that has never responded.
 const INITIAL_TIMEOUT: Duration = Duration::from_millis(250);
+/// What any other peer's timeout allows on top of twice its average response time.
+const TIMEOUT_MARGIN: Duration = Duration::from_millis(50);
 /// A new measurement has a weight of `1 / SMOOTHING` in a moving average.
 const SMOOTHING: u32 = 8;
 /// How often we draw again after hitting the peer that was asked last, or one that cannot serve the slot.
@@ -46,9 +50,11 @@ const ANY_PEER_ONE_IN: u32 = 8;
 enum Class {
     /// Responds quickly, and most of the time.
     Fast,
+    /// Has responded, but slowly or unreliably.
     Slow,
     /// Has not responded yet, and does not count as silent.
     New,
+    /// Has timed out [`SILENT_AFTER_TIMEOUTS`] times in a row.
     Silent,
 }
 
@@ -91,12 +97,13 @@ impl RepairPeer {
             answered: 0,
             unanswered: 0,
             wrong: 0,
-            reliability: 1_000,
+            reliability: FULL_RELIABILITY,
             response_time: None,
         }
     }
 }
 
+/// A repair peer, with its timeouts and the times of our last messages to it.
 #[derive(Debug)]
 struct Server {
     peer: RepairPeer,
@@ -121,12 +128,13 @@ impl Server {
         }
     }
 
-    /// `outcome` is 1,000 for a success and 0 for a failure.
+    /// Adds a sample to the moving average. `outcome` is [`FULL_RELIABILITY`] for a success and 0 for a failure.
     fn update_reliability(&mut self, outcome: u32) {
         self.peer.reliability = (self.peer.reliability * (SMOOTHING - 1) + outcome) / SMOOTHING;
     }
 }
 
+/// A peer within its [`Class`].
 #[derive(Debug)]
 struct Member {
     /// The total weight of the class's members, up to and including this one.
@@ -301,6 +309,7 @@ impl RepairPeers {
         server.peer.lowest_slot <= slot && !self.is_mismatched(now, slot, &server.peer.identity)
     }
 
+    /// Draws one of the peers that announced the slot, other than `previous`. Returns its index in `servers`.
     fn draw_announcer(&self, now: Now, rng: &mut ChaCha8Rng, slot: Slot, previous: Option<Pubkey>) -> Option<usize> {
         let candidates = self.announced.peers(slot).filter_map(|peer| {
             let (index, _, server) = self.servers.get_full(peer)?;
@@ -312,6 +321,7 @@ impl RepairPeers {
         Classes::of(candidates).draw(rng)
     }
 
+    /// Draws any peer that can serve the slot, and `previous` only if need be. Returns its index in `servers`.
     fn draw_any(&self, now: Now, rng: &mut ChaCha8Rng, slot: Slot, previous: Option<Pubkey>) -> Option<usize> {
         let can_serve = |index: &usize| self.can_serve(now, slot, &self.servers[*index]);
         let is_previous = |index: &usize| Some(self.servers[*index].peer.identity) == previous;
@@ -337,7 +347,7 @@ impl RepairPeers {
     /// How long to wait for a peer's response: twice its average response time, plus 50 ms.
     pub(crate) fn timeout(&self, identity: &Pubkey) -> Duration {
         let time = self.servers.get(identity).and_then(|server| server.peer.response_time);
-        time.map_or(INITIAL_TIMEOUT, |time| time * 2 + Duration::from_millis(50))
+        time.map_or(INITIAL_TIMEOUT, |time| time * 2 + TIMEOUT_MARGIN)
     }
 
     /// Changes a peer's statistics, and invalidates the classes if that moves it to another one.
@@ -356,7 +366,7 @@ impl RepairPeers {
         self.update(identity, |server| {
             server.consecutive_timeouts = 0;
             server.peer.answered += 1;
-            server.update_reliability(1_000);
+            server.update_reliability(FULL_RELIABILITY);
 
             let average = server.peer.response_time.unwrap_or(elapsed);
             server.peer.response_time = Some((average * (SMOOTHING - 1) + elapsed) / SMOOTHING);

@@ -23,7 +23,7 @@ const ATTEMPT_TTL: Duration = Duration::from_secs(5);
 /// A request that can still be answered.
 pub(super) struct Outstanding {
     repair_type: RepairType,
-    /// An orphan request gets several responses.
+    /// How many more responses we accept. Only an orphan request gets more than one.
     responses_left: u8,
     server: Pubkey,
     address: SocketAddr,
@@ -35,7 +35,7 @@ impl Outstanding {
     }
 }
 
-/// Our latest attempt to get something.
+/// The retry state of one [`RepairType`]. Each retry has its own [`Outstanding`], but all of them share this.
 pub(super) struct Attempt {
     retry_at: Now,
     retries: u32,

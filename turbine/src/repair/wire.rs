@@ -24,7 +24,11 @@ pub const ANCESTORS_MAX: usize = 30;
 const SIGNATURE_BYTES: usize = 64;
 /// Where a shred's slot begins, after its signature and variant byte. Its index follows.
 const SHRED_SLOT_OFFSET: usize = SIGNATURE_BYTES + 1;
+const TAG_BYTES: usize = 4;
 const PONG_TAG: u32 = 7;
+// A ping takes the place of a response, so its tag depends on the request.
+const SHRED_PING_TAG: u32 = 0;
+const ANCESTORS_PING_TAG: u32 = 1;
 const BY_ID_PING_TAG: u32 = 2;
 const NONCE_BYTES: usize = 4;
 
@@ -149,7 +153,7 @@ impl Request {
 
         // On the wire, the signature sits between the tag and the other fields.
         let signature = signer.sign(SignRole::Repair, &bytes);
-        bytes.splice(4..4, signature.as_ref().iter().copied());
+        bytes.splice(TAG_BYTES..TAG_BYTES, signature.as_ref().iter().copied());
         bytes.into()
     }
 }
@@ -158,9 +162,9 @@ impl Request {
 #[must_use]
 pub fn encode_ping(ping: &Ping, repair_type: RepairType) -> Bytes {
     let tag = match repair_type {
-        RepairType::AncestorHashes { .. } => 1,
+        RepairType::AncestorHashes { .. } => ANCESTORS_PING_TAG,
         RepairType::Parent { .. } | RepairType::SetRoot { .. } => BY_ID_PING_TAG,
-        _ => 0,
+        _ => SHRED_PING_TAG,
     };
     encode_ping_pong(tag, &ping.from, &ping.token, &ping.signature)
 }
@@ -300,8 +304,8 @@ impl Packet {
         let valid = match self {
             Self::Pong(pong) => me.signed(&pong.from, pong.hash.as_ref(), &pong.signature),
             Self::Request(request, signature) => {
-                let mut message = bytes.get(..4).unwrap_or_default().to_vec();
-                message.extend_from_slice(bytes.get(4 + SIGNATURE_BYTES..).unwrap_or_default());
+                let mut message = bytes.get(..TAG_BYTES).unwrap_or_default().to_vec();
+                message.extend_from_slice(bytes.get(TAG_BYTES + SIGNATURE_BYTES..).unwrap_or_default());
                 me.signed(&request.sender, &message, signature)
             }
         };

@@ -28,8 +28,15 @@ pub(super) struct ShredDeduper {
     slots_max: usize,
 }
 
-/// The versions of each FEC set in a slot: a Merkle root, and a bitmap of the leaves that we sent under it.
-type SentSets = BTreeMap<FecSetIndex, Vec<(Hash, u64)>>;
+/// The versions of each FEC set in a slot.
+type SentSets = BTreeMap<FecSetIndex, Vec<SentVersion>>;
+
+/// What we have retransmitted of one version of an FEC set.
+struct SentVersion {
+    merkle_root: Hash,
+    /// One bit for each leaf of the Merkle tree.
+    leaves: u64,
+}
 
 impl ShredDeduper {
     pub(super) fn new(sets_max: usize, slots_max: usize) -> Self {
@@ -50,7 +57,7 @@ impl ShredDeduper {
 
         let bit = 1_u64.checked_shl(leaf as u32).unwrap_or(0);
         sets.get(&set.index)
-            .is_some_and(|versions| versions.iter().any(|(_, sent)| sent & bit != 0))
+            .is_some_and(|versions| versions.iter().any(|sent| sent.leaves & bit != 0))
     }
 
     /// Records a shred as sent, or says why it must not be sent.
@@ -65,11 +72,14 @@ impl ShredDeduper {
         }
 
         let is_full = versions.len() >= VERSIONS_MAX;
-        match versions.iter_mut().find(|(root, _)| *root == merkle_root) {
-            Some((_, sent)) if *sent & bit != 0 => return Err(DropReason::Seen),
-            Some((_, sent)) => *sent |= bit,
+        match versions.iter_mut().find(|sent| sent.merkle_root == merkle_root) {
+            Some(sent) if sent.leaves & bit != 0 => return Err(DropReason::Seen),
+            Some(sent) => sent.leaves |= bit,
             None if is_full => return Err(DropReason::TooManyVersions),
-            None => versions.push((merkle_root, bit)),
+            None => versions.push(SentVersion {
+                merkle_root,
+                leaves: bit,
+            }),
         }
 
         self.enforce_limits(tip);
@@ -110,7 +120,7 @@ impl ShredDeduper {
     }
 }
 
-/// The slots are sorted, so the farthest is at one end.
+/// The slot that is farthest from the tip. The slots are sorted, so it is at one end.
 fn farthest_from<'a>(tip: Slot, mut slots: impl DoubleEndedIterator<Item = &'a Slot>) -> Option<Slot> {
     let ends = [slots.next(), slots.next_back()];
     ends.into_iter()

@@ -14,7 +14,7 @@ use crate::repair::wire::{
     encode_shred_response,
 };
 use bytes::Bytes;
-use quota::Quota;
+use quota::{Quota, QuotaRates};
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{
     Hash, Now, Pubkey, ShredIndex, Slot,
@@ -127,17 +127,21 @@ impl ServeRepair {
             source,
             ping_cache: AddressProofs::new(secret, PING_PAUSE, VERIFIED_MAX),
             staked: BTreeSet::new(),
-            // Each quota has three rates: in total, for all unstaked peers, and for one peer.
-            byte_quota: Quota::new([SERVED_BYTES_PER_SECOND, SERVED_BYTES_PER_SECOND / 2, SERVED_BYTES_EACH].map(rate)),
-            verified_quota: Quota::new([CHECKS_PER_SECOND, CHECKS_PER_SECOND / 2, CHECKS_PER_PEER].map(rate)),
-            unverified_quota: Quota::new(
-                [
-                    UNVERIFIED_CHECKS_PER_SECOND,
-                    UNVERIFIED_CHECKS_PER_SECOND,
-                    UNVERIFIED_CHECKS_PER_ADDRESS,
-                ]
-                .map(rate),
-            ),
+            byte_quota: Quota::new(QuotaRates {
+                total: rate(SERVED_BYTES_PER_SECOND),
+                unstaked: rate(SERVED_BYTES_PER_SECOND / 2),
+                per_peer: rate(SERVED_BYTES_EACH),
+            }),
+            verified_quota: Quota::new(QuotaRates {
+                total: rate(CHECKS_PER_SECOND),
+                unstaked: rate(CHECKS_PER_SECOND / 2),
+                per_peer: rate(CHECKS_PER_PEER),
+            }),
+            unverified_quota: Quota::new(QuotaRates {
+                total: rate(UNVERIFIED_CHECKS_PER_SECOND),
+                unstaked: rate(UNVERIFIED_CHECKS_PER_SECOND),
+                per_peer: rate(UNVERIFIED_CHECKS_PER_ADDRESS),
+            }),
         }
     }
 
@@ -191,6 +195,7 @@ impl ServeRepair {
         }
     }
 
+    /// Serves a request if its address is verified, and adds a ping if one is due.
     fn serve_and_ping(
         &mut self,
         now: Now,

@@ -8,18 +8,27 @@ use sundog_types::{
 /// The most peers with a bucket of their own. When full, newcomers share one, but the total runs out long before that.
 const PEERS_MAX: usize = 4_096;
 
-/// Three levels of token buckets. Unstaked peers share the middle one, because their identities cost nothing to create.
+/// The three limits of a [`Quota`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct QuotaRates {
+    /// For all peers together.
+    pub(crate) total: Rate,
+    /// For all unstaked peers together, because their identities cost nothing to create.
+    pub(crate) unstaked: Rate,
+    pub(crate) per_peer: Rate,
+}
+
+/// The token buckets that enforce [`QuotaRates`]. `K` identifies a peer.
 #[derive(Debug)]
 pub(crate) struct Quota<K> {
-    /// The rates of the buckets below, in the same order.
-    rates: [Rate; 3],
+    rates: QuotaRates,
     total: Bucket,
     unstaked: Bucket,
     peers: Buckets<K>,
 }
 
 impl<K: Ord + Copy> Quota<K> {
-    pub(crate) const fn new(rates: [Rate; 3]) -> Self {
+    pub(crate) const fn new(rates: QuotaRates) -> Self {
         Self {
             rates,
             total: Bucket::new(),
@@ -30,7 +39,11 @@ impl<K: Ord + Copy> Quota<K> {
 
     /// Takes `amount` from every bucket that applies to the peer, or from none. Returns whether it did.
     pub(crate) fn take(&mut self, now: Now, peer: K, is_staked: bool, amount: u32) -> bool {
-        let [total, unstaked, per_peer] = self.rates;
+        let QuotaRates {
+            total,
+            unstaked,
+            per_peer,
+        } = self.rates;
 
         // Only peek at the shared buckets, so that a peer over its own limit cannot drain them.
         let has_room = self.total.has(now, total, amount) && (is_staked || self.unstaked.has(now, unstaked, amount));
@@ -43,7 +56,11 @@ impl<K: Ord + Copy> Quota<K> {
 
     /// Refunds tokens that were not used.
     pub(crate) fn refund(&mut self, now: Now, peer: K, is_staked: bool, amount: u32) {
-        let [total, unstaked, per_peer] = self.rates;
+        let QuotaRates {
+            total,
+            unstaked,
+            per_peer,
+        } = self.rates;
         self.total.give_back(total, amount);
         if !is_staked {
             self.unstaked.give_back(unstaked, amount);
@@ -56,7 +73,11 @@ impl<K: Ord + Copy> Quota<K> {
 mod tests {
     use super::*;
 
-    const RATES: [Rate; 3] = [Rate::new(1_000, 100), Rate::new(500, 50), Rate::new(250, 25)];
+    const RATES: QuotaRates = QuotaRates {
+        total: Rate::new(1_000, 100),
+        unstaked: Rate::new(500, 50),
+        per_peer: Rate::new(250, 25),
+    };
 
     fn at(ms: u64) -> Now {
         Now {

@@ -112,22 +112,23 @@ impl Shredder {
     /// How many sets a batch of `bytes` takes.
     #[must_use]
     pub fn sets_for(bytes: usize, last_in_slot: bool) -> usize {
-        let plain = set_capacity(false);
+        let plain_capacity = set_capacity(false);
         if last_in_slot {
-            bytes.saturating_sub(set_capacity(true)).div_ceil(plain) + 1
+            let resigned_capacity = set_capacity(true);
+            bytes.saturating_sub(resigned_capacity).div_ceil(plain_capacity) + 1
         } else {
-            bytes.div_ceil(plain).max(1)
+            bytes.div_ceil(plain_capacity).max(1)
         }
     }
 
     /// The largest batch, in bytes, that still fits in the slot.
     #[must_use]
     pub fn room(&self, last_in_slot: bool) -> usize {
-        match (self.sets_left(), last_in_slot) {
-            (0, _) => 0,
-            (left, true) => (left - 1) * set_capacity(false) + set_capacity(true),
-            (left, false) => left * set_capacity(false),
-        }
+        let Some(sets_before_last) = self.sets_left().checked_sub(1) else {
+            return 0;
+        };
+        // Only the set that ends the block is resigned.
+        sets_before_last * set_capacity(false) + set_capacity(last_in_slot)
     }
 
     /// Shreds one serialized entry batch. `reference_tick` is the number of ticks recorded in the slot so far.

@@ -1,7 +1,8 @@
 //! Lets a small cluster leave out the empty shreds that pad an FEC set (protocol/poh.md#instant-slots).
 //!
-//! A leader fills a set's data shreds in order, so all that follow a short one are empty. A receiver can write those
-//! itself. They count as known shards of the erasure code, and the signed Merkle root shows whether they are right.
+//! A leader fills a set's data shreds in order, so all that follow a *short* one, which is not full, are empty. A
+//! receiver can write those itself. They count as known shards of the erasure code, and the signed Merkle root shows
+//! whether they are right.
 
 use super::{
     erasure,
@@ -42,6 +43,7 @@ pub(crate) fn is_recoverable<'a>(shreds: impl Iterator<Item = &'a Shred<Signed>>
     let mut has_padding = false;
     for shred in shreds {
         if !has_padding && is_short(shred) {
+            // This shred gives us all later data shreds too, so those are not counted again.
             has_padding = true;
             known += SHREDS_PER_KIND - shred.leaf_index();
         } else if !has_padding || shred.kind() == Kind::Code {

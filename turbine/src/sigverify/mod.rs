@@ -4,6 +4,8 @@
 //! Both sign a Merkle root, so one check covers a whole FEC set. The first shred of a set starts a check on the
 //! caller's thread pool, the next ones wait with it in a queue, and the rest find the result in a cache. Only valid
 //! signatures enter the caches, so forged shreds cannot evict anything from them.
+//!
+//! A *resigned* shred is one from a block's last FEC set, which each node signs again as it retransmits it.
 
 pub(crate) mod queue;
 pub(crate) mod shares;
@@ -85,6 +87,7 @@ impl ShredSigVerifier {
         pass_or_defer(cx, Signer::Leader, self.admit_leader(shred, leader))
     }
 
+    /// Looks up a shred's leader signature in the cache, and otherwise queues the shred for a check.
     fn admit_leader(&mut self, unverified: Unverified<Parsed>, leader: Pubkey) -> Result<Admission, Refusal> {
         let signature = unverified.shred.signature();
         let roots = self.verified_roots.get(&unverified.set).map_or(&[][..], Vec::as_slice);
@@ -151,6 +154,7 @@ impl ShredSigVerifier {
         pass_or_defer(cx, Signer::Retransmitter, self.admit_retransmitter(unverified, parent))
     }
 
+    /// Like [`Self::admit_leader`], for the signature of `parent`.
     fn admit_retransmitter(&mut self, unverified: Unverified<Signed>, parent: Pubkey) -> Result<Admission, Refusal> {
         let signature = unverified
             .shred

@@ -61,9 +61,9 @@ impl Shares {
 
     /// Whether a share may take one more entry.
     ///
-    /// Its first entry needs only a free one, and an eighth of the capacity is reserved for that. Beyond it, a share
-    /// may grow to half of the remaining free space. A lone sender therefore gets nearly a third of the capacity, and
-    /// several greedy ones converge on equal parts.
+    /// A share with no entries may take any free one, and an eighth of the capacity is reserved for such shares. Any
+    /// other may grow to half of the free space outside that reserve. A lone sender therefore gets nearly a third of
+    /// the capacity, and several greedy ones converge on equal parts.
     pub(crate) fn has_room(&self, share: Share) -> bool {
         let used = self.used_by.get(&share).copied().unwrap_or(0);
         let free = self.capacity.saturating_sub(self.used);

@@ -7,6 +7,10 @@
 //! ```
 //!
 //! This part owns the phase and its timers, and drives the downloader. An idle client keeps no link open.
+//!
+//! A *probe* connects to a few peers to learn their roots. The highest of those is the *target* of a sync. The *tip* is
+//! the slot that the cluster seems to be at, and `applied` is the last slot that we replayed. The downloader *releases*
+//! a block when it hands it to the node. We are *stranded* if every peer has purged the next block that we need.
 
 use super::{
     config::SyncConfig,
@@ -56,10 +60,13 @@ enum Phase {
 /// What decides whether to probe.
 #[derive(Debug, Default)]
 struct Probes {
+    /// Whether the node has sent us a [`ChainState`] yet.
     knows_own_chain: bool,
+    /// Whether any probe has reached a peer. That ends the startup probe.
     has_seen_a_root: bool,
     startup_dials: u32,
     not_before: Option<Now>,
+    /// How many more probes we make after an interrupted sync, even if the tip is not far ahead.
     retries_left: u32,
     /// The slot at which we last reported being stranded, so that the operator is told only once.
     stranded_at: Option<Slot>,
@@ -161,7 +168,8 @@ impl Client {
         }
     }
 
-    /// One peer that is far ahead starts a sync, but it takes several to call it off.
+    /// Starts a sync as soon as one peer is far ahead. Goes back to idle only once enough peers have shown that they
+    /// are not, or none is left to ask.
     fn probe(&mut self, cx: &mut Context, net: &mut Connections, downloader: &mut Downloader) {
         let servers = net.links().sources().count();
         let target = net.highest_root();
@@ -205,6 +213,7 @@ impl Client {
         cx.effects.push(Effect::RepairFrom(repair_from));
     }
 
+    /// Requests and releases what it can, or ends the sync if we have no peers, are near the target, or are stranded.
     fn sync(&mut self, cx: &mut Context, net: &mut Connections, downloader: &mut Downloader) {
         if net.outbound() == 0 && !net.can_dial(cx.now) {
             self.probes.retries_left = RESUME_PROBES;
@@ -215,8 +224,8 @@ impl Client {
         let target = net.highest_root();
         if net.links().sources().next().is_some() {
             // A peer that is about as far behind as we are still has our next block, but cannot lead us to the target.
-            let near = cx.chain.applied.saturating_add(self.config.near_slots);
-            let ahead = net.links().sources().filter(|source| source.held.root > near);
+            let last_near_slot = cx.chain.applied.saturating_add(self.config.near_slots);
+            let ahead = net.links().sources().filter(|source| source.held.root > last_near_slot);
             let Some(lowest) = ahead.map(|source| source.held.lowest).min() else {
                 return self.stop_near_target(cx, downloader);
             };
@@ -237,7 +246,12 @@ impl Client {
             self.catchup.last_progress = cx.now;
             self.catchup.last_release = cx.now;
         }
-        self.report_progress(cx, target, downloader);
+
+        self.catchup.highest_target = self.catchup.highest_target.max(target);
+        self.update_repair_from(cx, target, downloader);
+        if let Some(progress) = self.catchup.meter.report(cx.now, cx.chain.applied, target) {
+            cx.effects.push(Effect::Progress(progress));
+        }
 
         if cx.now.reached(self.stall_deadline(&cx.chain, downloader)) {
             self.catchup.last_progress = cx.now;
@@ -245,10 +259,9 @@ impl Client {
         }
     }
 
-    fn report_progress(&mut self, cx: &mut Context, target: Slot, downloader: &Downloader) {
-        self.catchup.highest_target = self.catchup.highest_target.max(target);
-
-        let is_replay_idle = cx.chain.applied >= downloader.ranges().tip.slot;
+    /// Tells repair which slots are left to it, if that has changed. It gets all of them while replay is starved.
+    fn update_repair_from(&mut self, cx: &mut Context, target: Slot, downloader: &Downloader) {
+        let is_replay_idle = cx.chain.applied >= downloader.ranges().last_released.slot;
         let is_starved = is_replay_idle && cx.now.since(self.catchup.last_release) >= STARVED_AFTER;
         let repair_from = if is_starved {
             Slot::ZERO
@@ -258,10 +271,6 @@ impl Client {
         if self.catchup.repair_from != repair_from {
             self.catchup.repair_from = repair_from;
             cx.effects.push(Effect::RepairFrom(repair_from));
-        }
-
-        if let Some(progress) = self.catchup.meter.report(cx.now, cx.chain.applied, target) {
-            cx.effects.push(Effect::Progress(progress));
         }
     }
 
@@ -274,9 +283,10 @@ impl Client {
         }
     }
 
+    /// When the sync counts as stalled, unless a block is released or replayed before then.
     fn stall_deadline(&self, chain: &ChainState, downloader: &Downloader) -> Now {
         let ranges = downloader.ranges();
-        let is_drained = ranges.is_empty() && chain.applied >= ranges.tip.slot;
+        let is_drained = ranges.is_empty() && chain.applied >= ranges.last_released.slot;
         let timeout = if is_drained {
             DRAINED_TIMEOUT.min(self.config.stall)
         } else {
@@ -285,7 +295,8 @@ impl Client {
         self.catchup.last_progress.after(timeout)
     }
 
-    /// The peers that are still connected may be behind themselves. If there is any sign of that, we probe again.
+    /// Ends a sync because we are near the roots of all connected peers. They may be behind themselves, so if there
+    /// is any sign of that, we probe again.
     fn stop_near_target(&mut self, cx: &mut Context, downloader: &mut Downloader) {
         let lag_max = self.config.behind_slots.saturating_mul(TIP_LAG_FACTOR);
         let is_caught_up = cx.chain.tip <= cx.chain.applied.saturating_add(lag_max);
@@ -299,7 +310,7 @@ impl Client {
         self.stop(cx, Some(PROBE_INTERVAL), downloader);
     }
 
-    /// Every peer has purged the next slot that we need.
+    /// Ends a sync because every peer has purged the next slot that we need.
     fn stop_stranded(&mut self, cx: &mut Context, lowest: Slot, downloader: &mut Downloader) {
         let applied = cx.chain.applied;
         if self.probes.stranded_at.replace(applied) != Some(applied) {

@@ -52,6 +52,7 @@ impl Connections {
         self.peers.learn(peers);
     }
 
+    /// Stops dialing a peer for a while. [`Self::ban`] does the same, but derives the offense from a refusal.
     pub(super) fn penalize(&mut self, now: Now, peer: Pubkey, offense: Offense) {
         self.peers.ban(now, peer, offense);
     }
@@ -164,6 +165,7 @@ impl Connections {
         link.held = Some(hello.held);
         link.asked_peers = link.dialed;
 
+        // If we dialed, our `Hello` went out when the link opened.
         let reply = if link.dialed {
             Message::GetPeers
         } else {

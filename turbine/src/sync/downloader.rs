@@ -8,6 +8,10 @@
 //!
 //! This part owns every request from the time it is planned until its blocks are released. Links close through it, so
 //! that no request is left waiting on one. The client decides when it runs, and up to which slot.
+//!
+//! To *release* a block is to hand it to the node for replay. A *dispute* opens when a verified block does not build
+//! on the last one released, and ends when we know which of the two is wrong. Besides ranges of slots, we fetch
+//! *wanted* blocks: single ones that the node asks for by id.
 
 use super::{
     check::{Expect, Fault, RangeChecked},
@@ -111,8 +115,8 @@ impl Downloader {
         for (from, end) in self.ranges.wanted() {
             // The first range is exempt from the memory limit, because nothing can be released without it.
             let verifying: usize = self.verifier.pending().values().map(|request| request.bytes).sum();
-            let held = self.requests.bytes() + self.ranges.bytes().max(verifying);
-            if from != self.ranges.front() && held + self.config.answer_bytes > self.config.bytes_max {
+            let held_bytes = self.requests.bytes() + self.ranges.bytes().max(verifying);
+            if from != self.ranges.front() && held_bytes + self.config.answer_bytes > self.config.bytes_max {
                 return;
             }
 
@@ -133,6 +137,7 @@ impl Downloader {
         }
     }
 
+    /// Queues a single block, unless its leader is unknown or too many blocks are wanted.
     pub(super) fn want(&mut self, cx: &mut Context, block: BlockKey) {
         let is_queued = self.verifier.knows_leader(block.slot) && self.wanted.insert(block);
         if !is_queued {
@@ -242,6 +247,7 @@ impl Downloader {
         Ok(())
     }
 
+    /// Handles a server's response that it lacks what request `id` asked for, and has nothing below `lowest`.
     fn handle_not_held(
         &mut self,
         cx: &mut Context,
@@ -264,6 +270,7 @@ impl Downloader {
         Ok(())
     }
 
+    /// Handles the thread pool's verdict on a response.
     pub(super) fn handle_verified(&mut self, cx: &mut Context, net: &mut Connections, checked: RangeChecked) {
         let RangeChecked { id, result } = checked;
         let Some(Request { peer, purpose, .. }) = self.verifier.finish(id) else {
@@ -317,13 +324,13 @@ impl Downloader {
             }
 
             // When replay is idle the window does not apply, or a long run of skipped slots would stop us for good.
-            let is_replaying = self.ranges.tip.slot > replayed;
-            let last = if is_replaying {
+            let is_replaying = self.ranges.last_released.slot > replayed;
+            let last_releasable = if is_replaying {
                 replayed.saturating_add(self.config.window)
             } else {
                 Slot::new(u64::MAX)
             };
-            match self.ranges.release(last) {
+            match self.ranges.release(last_releasable) {
                 Release::Block(peer, block) => {
                     released.made_progress = true;
                     cx.release(peer, block);
@@ -375,11 +382,13 @@ impl Downloader {
         cx.metrics.disputes += 1;
         self.dispute = Some(mismatch);
 
-        // Our root is final, though genesis has no id to compare. A parent in the same range should have come with it.
+        // Our root is final, so no valid parent can contradict it. Genesis has no id to compare.
         let root = cx.chain.root;
         let has_other_id = root != Slot::ZERO && cx.chain.root_id.is_some_and(|id| id != parent.id);
         let conflicts_with_root = parent.slot < root || (parent.slot == root && has_other_id);
-        if conflicts_with_root || parent.slot >= from {
+        // A parent within the block's own range should have come in the same response.
+        let is_parent_omitted = parent.slot >= from;
+        if conflicts_with_root || is_parent_omitted {
             return self.reject_disputed_block(cx, net);
         }
 
@@ -404,6 +413,7 @@ impl Downloader {
         }
     }
 
+    /// Ends a dispute against the new block: its range is requested again, and the peer that served it is dropped.
     fn reject_disputed_block(&mut self, cx: &mut Context, net: &mut Connections) {
         let Some(Mismatch { from, peer, .. }) = self.dispute.take() else {
             return;
@@ -413,6 +423,7 @@ impl Downloader {
         self.drop_peer(cx, net, peer);
     }
 
+    /// Ends a dispute against the released chain, and downloads it again from the first slot that must be wrong.
     fn reject_released_blocks(&mut self, cx: &mut Context, net: &mut Connections) {
         let Some(Mismatch { parent, .. }) = self.dispute else {
             return;
@@ -443,7 +454,7 @@ impl Downloader {
         self.dispute = None;
         cx.metrics.rewinds += 1;
 
-        if cx.chain.applied < self.ranges.tip.slot {
+        if cx.chain.applied < self.ranges.last_released.slot {
             // Replay is stuck on blocks that it already has, so no peer is to blame.
             self.ranges.restart(cx.chain.root, cx.chain.root_id);
         } else if let Some((from, peers)) = self.ranges.unconfirmed_skips() {
@@ -504,6 +515,7 @@ impl Downloader {
         }
     }
 
+    /// Closes an outbound link that has no request in flight, and bans its peer briefly so that we dial another.
     fn close_idle_link(&mut self, cx: &mut Context, net: &mut Connections) {
         let idle = net.links().dialed().find(|(id, _)| self.requests.count_on(*id) == 0);
         let Some((id, peer)) = idle.map(|(id, link)| (id, link.peer)) else {

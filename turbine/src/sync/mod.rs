@@ -26,10 +26,10 @@
 //! **Fetching.** The slots up to the highest root are cut into ranges. Eight are in flight at a time, at most two at
 //! one peer. The pool checks each response ([`RangeCheck`]): every shred is signed by the leader of its slot (one
 //! signature for each FEC set, Merkle proofs for the rest), blocks are complete, sets chain to sets, and blocks chain
-//! to blocks. Checked blocks are released in order, each on the one before it, at most [`SyncConfig::window`] slots
-//! ahead of the last replayed one. The block right after the replayed one is always released, however many slots
-//! between them are empty. Ranges of epochs whose leaders are not known yet wait: replaying blocks makes the leaders
-//! known.
+//! to blocks. Checked blocks are *released*, or handed to the node for replay, in order and at most
+//! [`SyncConfig::window`] slots ahead of the last replayed one. The block right after the replayed one is always
+//! released, however many slots between them are empty. Ranges of epochs whose leaders are not known yet wait:
+//! replaying blocks makes the leaders known.
 //!
 //! **Malicious peers.** A signature shows who made a block, not that it was finalized. Therefore:
 //! - A peer must have a block in the slot that it claims as its root, or it is dropped. That alone exposes every false

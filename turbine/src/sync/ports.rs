@@ -53,8 +53,8 @@ pub struct ChainState {
     pub applied: Slot,
     /// The block id of the last replayed block, if known.
     pub applied_id: Option<Hash>,
-    /// The highest slot that the cluster seems to work on, according to votes, gossip and shreds. It only makes the
-    /// node check whether it is behind; nothing else depends on it.
+    /// The highest slot that the cluster seems to work on, according to votes, gossip and shreds. It is unverified, so
+    /// it can make the node check whether it is behind, but the peers' roots decide what is fetched.
     pub tip: Slot,
 }
 

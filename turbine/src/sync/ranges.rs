@@ -1,10 +1,10 @@
 //! Splits the slots that we download into ranges, and tracks each range until its blocks are rooted.
 //!
-//! A range is *pending* until its blocks have been released to replay. We then remember which peer served it, in case
-//! those blocks turn out to be wrong.
+//! To *release* a block is to hand it to the node for replay. A range is *pending* until all of its blocks have been
+//! released. We then remember which peer served it, in case those blocks turn out to be wrong.
 //!
 //! ```text
-//!    base         tip                                      next             target
+//!    base    last_released                                 next             target
 //!     |  released  |  pending                               |                 |
 //!  ---#============#======|------|======|......|======|-----|-----------------|-->  slots
 //!                   Ready Requested Ready Wanted Checking      not yet planned
@@ -111,8 +111,8 @@ pub(crate) enum Release {
 pub(crate) struct Ranges {
     /// The block that the `released` ranges build on.
     base: Tip,
-    /// The last block that was released.
-    pub(crate) tip: Tip,
+    /// The last block that was released, or `base` if there is none.
+    pub(crate) last_released: Tip,
     /// The first slot that is not in a range yet.
     pub(crate) next: Slot,
     /// Keyed by first slot.
@@ -124,10 +124,10 @@ pub(crate) struct Ranges {
 impl Ranges {
     /// Discards every range, and continues after this block.
     pub(crate) fn restart(&mut self, slot: Slot, id: Option<Hash>) {
-        let tip = Tip { slot, id };
+        let base = Tip { slot, id };
         *self = Self {
-            base: tip,
-            tip,
+            base,
+            last_released: base,
             next: slot.saturating_add(1),
             ..Self::default()
         };
@@ -262,7 +262,7 @@ impl Ranges {
             let peer = *peer;
 
             if let Some(block) = blocks.front() {
-                if !self.tip.is_parent_of(block) {
+                if !self.last_released.is_parent_of(block) {
                     let parent = BlockKey {
                         slot: block.parent,
                         id: block.parent_id,
@@ -294,7 +294,7 @@ impl Ranges {
                 slot: block.slot,
                 id: block.id,
             };
-            self.tip = Tip::at(&key);
+            self.last_released = Tip::at(&key);
             if let Some(range) = self.released.back_mut() {
                 range.blocks.push(key);
             }
@@ -371,7 +371,7 @@ impl Ranges {
             self.pending.insert(range.from, PendingRange::wanted(range.end));
         }
         let last_block = self.released.iter().rev().find_map(|range| range.blocks.last());
-        self.tip = last_block.map_or(self.base, Tip::at);
+        self.last_released = last_block.map_or(self.base, Tip::at);
 
         // The other blocks from that peer are no more trustworthy.
         for range in self.pending.values_mut() {

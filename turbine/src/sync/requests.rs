@@ -66,7 +66,9 @@ impl Request {
 #[derive(Debug)]
 pub(crate) struct Requests {
     part_timeout: Duration,
+    /// The size at which a server ends its response.
     response_bytes: usize,
+    /// The limit for all responses together.
     bytes_max: usize,
     last_id: u64,
     /// Bytes of blocks from finished requests that are still in memory. They count against `bytes_max` too.

@@ -48,7 +48,7 @@ pub(crate) struct Server {
     waiting: VecDeque<Incoming>,
     /// The requests whose ledger read is in flight, by the id of that read.
     loading: SmallMap<u64, Incoming>,
-    next_id: u64,
+    next_read_id: u64,
     /// When the bandwidth budget will have covered every response so far. No read starts before then.
     throttled_until: Option<Now>,
 }
@@ -61,7 +61,7 @@ impl Server {
             last_announcement: None,
             waiting: VecDeque::new(),
             loading: SmallMap::default(),
-            next_id: 0,
+            next_read_id: 0,
             throttled_until: None,
         }
     }
@@ -166,8 +166,8 @@ impl Server {
             && self.throttled_until.is_none_or(|until| cx.now.reached(until))
             && let Some(request) = self.waiting.pop_front()
         {
-            let id = self.next_id;
-            self.next_id += 1;
+            let id = self.next_read_id;
+            self.next_read_id += 1;
             self.loading.insert(id, request);
             cx.effects.push(Effect::Load(Load { id, what: request.what }));
         }
@@ -176,12 +176,12 @@ impl Server {
     /// Charges a finished read to the bandwidth budget, and returns the response with the link to send it on.
     fn finish_read(&mut self, now: Now, loaded: Loaded) -> Option<(LinkId, Vec<Message>)> {
         let Loaded {
-            id,
+            id: read_id,
             blocks,
             next,
             lowest,
         } = loaded;
-        let Incoming { link, id, what, .. } = self.loading.remove(&id)?;
+        let Incoming { link, id, what, .. } = self.loading.remove(&read_id)?;
 
         let bytes: u64 = blocks
             .iter()

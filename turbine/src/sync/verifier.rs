@@ -52,9 +52,9 @@ impl BlockVerifier {
 
     /// The first slot at or after `slot` without a leader schedule. We cannot verify blocks from there on.
     pub(super) fn first_unknown_slot(&self, slot: Slot) -> Slot {
-        let before = self.epochs.range(..=slot).next_back().map_or(slot, |(first, _)| *first);
+        let epoch_start = self.epochs.range(..=slot).next_back().map_or(slot, |(first, _)| *first);
         let mut end = slot;
-        for (first, epoch) in self.epochs.range(before..) {
+        for (first, epoch) in self.epochs.range(epoch_start..) {
             if *first > end {
                 break;
             }
@@ -63,6 +63,7 @@ impl BlockVerifier {
         end
     }
 
+    /// Sends the blocks of a complete response to the pool, and keeps their request until [`Self::finish`].
     pub(super) fn start(&mut self, cx: &mut Context, id: u64, expect: Expect, mut request: Request) {
         let overlaps = |epoch: &&EpochInfo| epoch.first_slot < expect.end && expect.from < epoch.end();
         let epochs = self.epochs.values().filter(overlaps).cloned().collect();

@@ -13,7 +13,7 @@ use sundog_types::{
 };
 
 /// The most memory for all records: enough for 300 full slots, or 16,000 small ones. When full, higher slots lose their
-/// records. If there is none, the new shred is only counted.
+/// records. If no higher slot has one, the new shred is only counted.
 pub(crate) const ARRIVALS_BYTES_MAX: usize = 16 << 20;
 /// The most bytes of an encoded arrival: its time, index, tag, layer and sender.
 const ENTRY_BYTES: usize = 5 + 3 + 1 + 1 + 2;
@@ -34,7 +34,8 @@ struct Record {
     sender_indexes: BTreeMap<Sender, usize>,
     /// Arrivals that there was no room for.
     left_out: u32,
-    /// Whether the timeline has changed since we reported it. Shreds from our ledger already have theirs stored.
+    /// Whether the timeline has changed since we reported it. Shreds from our ledger do not count, because the
+    /// ledger already has their timeline.
     has_unreported: bool,
 }
 

@@ -2,6 +2,17 @@
 //!
 //! A shred goes through three steps. `check_conflicts` judges it without changing anything, `apply_verdict` records the
 //! evidence, and `insert` adds it if it was accepted. `emit_batches` then sends completed entry batches to replay.
+//!
+//! An FEC set goes through these states:
+//!
+//! 1. *Buffered*: we hold its shreds, because some of its data has not gone to replay.
+//! 2. *Released*: its data has gone to replay, or the block is complete or dead. We free its shreds, and keep only a
+//!    bitmap of those that we saw and one *witness*: a shred that is our evidence if a later one conflicts with it.
+//! 3. *Evicted*: a full window has removed the set, from either state. A buffered set then has to be received again.
+//!    A released one does not, so its later shreds count as seen.
+//!
+//! If the leader made several blocks for the slot, the node may tell us which one it wants. That is the slot's
+//! *choice*. Most slots have none, and then the first version of each set wins.
 
 use super::choice::{ChosenBlock, Membership};
 use super::conflict::{SlotBounds, Verdict};
@@ -36,7 +47,7 @@ pub(crate) struct Block {
     first_shred_at: Now,
     sets: BTreeMap<FecSetIndex, FecSetState>,
     bounds: SlotBounds,
-    /// Which block we want, if this is a duplicate slot.
+    /// Which block we want, if this is a duplicate slot and the node has told us.
     choice: Option<ChosenBlock>,
     has_evicted_released_sets: bool,
     /// The index of the first data shred that has not gone to replay.
@@ -67,7 +78,7 @@ impl Block {
         self.status == Status::Gathering
     }
 
-    /// Whether no shred has left a trace in it.
+    /// Whether no shred has left a trace in the block.
     pub(super) fn is_empty(&self) -> bool {
         self.sets.is_empty() && !self.has_evicted_released_sets && self.bounds.num_witnesses() == 0
     }
@@ -94,12 +105,12 @@ impl Block {
         let index = shred.fec_set_index();
         match self.sets.get(&index) {
             Some(set) => set.has_seen(shred),
-            None => self.is_done_with(index),
+            None => self.was_released(index),
         }
     }
 
     /// Whether a set that we have no record of was released and then evicted, as opposed to never seen.
-    fn is_done_with(&self, set: FecSetIndex) -> bool {
+    fn was_released(&self, set: FecSetIndex) -> bool {
         match self.status {
             Status::Gathering => set < self.first_unfinished_set(),
             Status::Complete(_) => self.bounds.num_data_shreds().is_some_and(|end| set.get() < end),
@@ -123,24 +134,24 @@ impl Block {
             );
         }
 
-        let membership = self.membership(shred);
-        if membership == Membership::Other {
+        let membership = self.choice.as_ref().map(|choice| choice.classify(shred));
+        if membership == Some(Membership::Other) {
             return Verdict::reject(DropReason::NotChosen, None);
         }
 
         // Normally the first version of a set wins. The chosen block displaces one that got here before we knew better.
-        let is_chosen = self.choice.is_some() && membership == Membership::Chosen;
-        let replaces_set = is_chosen && set.is_some_and(|set| set.merkle_root() != shred.merkle_root());
+        let is_from_chosen_block = membership == Some(Membership::Chosen);
+        let replaces_set = is_from_chosen_block && set.is_some_and(|set| set.merkle_root() != shred.merkle_root());
         let starts_set = set.is_none() || replaces_set;
 
         let mut verdict = match set {
             Some(set) if !replaces_set => set.check_conflicts(shred),
-            _ if self.is_done_with(shred.fec_set_index()) => Verdict::reject(DropReason::Seen, None),
+            _ if self.was_released(shred.fec_set_index()) => Verdict::reject(DropReason::Seen, None),
             _ => Verdict::default(),
         };
 
         // A shred that may be from another block says nothing about this one's parent or length.
-        if verdict.rejection.is_none() && membership == Membership::Chosen {
+        if verdict.rejection.is_none() && membership != Some(Membership::Unknown) {
             let against_bounds = self.bounds.check_conflicts(shred);
             verdict.rejection = against_bounds.rejection;
             verdict.conflicts.extend(against_bounds.conflicts);
@@ -157,12 +168,12 @@ impl Block {
         }
     }
 
-    /// Without a choice, every shred counts as part of the block that we want.
-    fn membership(&self, shred: &Shred<Signed>) -> Membership {
-        match &self.choice {
-            Some(choice) => choice.classify(shred),
-            None => Membership::Chosen,
-        }
+    /// Whether a shred counts as part of this block. If the slot has a choice, the shred must be proven to be from the
+    /// chosen block. Otherwise, every shred counts.
+    fn belongs_to_block(&self, shred: &Shred<Signed>) -> bool {
+        self.choice
+            .as_ref()
+            .is_none_or(|choice| choice.classify(shred) == Membership::Chosen)
     }
 
     /// Records what a shred has shown us, even if it was rejected.
@@ -209,7 +220,7 @@ impl Block {
             return false;
         }
 
-        let is_chosen = self.membership(shred) == Membership::Chosen;
+        let belongs_to_block = self.belongs_to_block(shred);
         let set = self
             .sets
             .entry(index)
@@ -218,10 +229,10 @@ impl Block {
 
         // Coding shreds are stored only in case we restart before their set is recovered.
         if shred.kind() == Kind::Code {
-            return is_chosen && !set.has_all_data() && source != ArrivalPath::Recovered;
+            return belongs_to_block && !set.has_all_data() && source != ArrivalPath::Recovered;
         }
 
-        if is_chosen {
+        if belongs_to_block {
             self.bounds.record(shred);
         }
         match source {
@@ -229,7 +240,7 @@ impl Block {
             ArrivalPath::Repair { .. } => self.num_repaired += 1,
             _ => {}
         }
-        is_chosen
+        belongs_to_block
     }
 
     /// Runs [`ChosenBlock::follow_chain`] for a duplicate slot. Removes the sets of other blocks, and returns their
@@ -340,16 +351,18 @@ impl Block {
         self.sets.range(set..).find_map(|(_, set)| set.reference_tick())
     }
 
+    /// Records that a set failed to recover, so that only its data shreds count from now on.
     pub(super) fn distrust_coding_shreds(&mut self, index: FecSetIndex) {
         self.sets.entry(index).and_modify(FecSetState::distrust_coding_shreds);
     }
 
-    /// The set may be part of the current batch, so that batch has to be consumed again.
+    /// Removes a buffered set. It may be part of the current batch, so that batch has to be consumed again.
     pub(super) fn evict_buffered(&mut self, index: FecSetIndex) {
         self.sets.remove(&index);
         self.consumed = self.batch_start;
     }
 
+    /// Removes the witness and the bitmap of a released set.
     pub(super) fn evict_released(&mut self, index: FecSetIndex) {
         self.sets.remove(&index);
         self.has_evicted_released_sets = true;

@@ -28,10 +28,12 @@ const LOST_MAX: usize = 4;
 pub(super) const CHOICE_BYTES: usize =
     size_of::<ChosenBlock>() + 64 + LOST_MAX * size_of::<Hash>() + MAX_SHREDS_PER_SLOT as usize / SHREDS_PER_KIND * 48;
 
+/// The block that we want from a duplicate slot, and how much of it we can recognize so far.
 #[derive(Clone, Default)]
 pub(super) struct ChosenBlock {
     /// If `None`, we take the first block whose last shred arrives, unless it has lost.
     block_id: Option<Hash>,
+    /// The ids of the blocks that the cluster decided against, newest first.
     lost: Vec<Hash>,
     /// The Merkle roots of the chosen block's sets, from its last one back to as far as we know them.
     chain: BTreeMap<FecSetIndex, Hash>,
@@ -40,7 +42,9 @@ pub(super) struct ChosenBlock {
 /// Which block of a duplicate slot a shred is from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Membership {
+    /// Its Merkle root is on the chosen block's chain, or starts that chain.
     Chosen,
+    /// It cannot be from the chosen block.
     Other,
     /// The chain has not reached its set yet.
     Unknown,
@@ -104,6 +108,7 @@ impl ChosenBlock {
         to_store: &mut Vec<Shred<Signed>>,
     ) -> Option<FecSetIndex> {
         loop {
+            // The chain ends for now at a set that we lack, and for good at the block's first set.
             let (index, merkle_root) = self.chain.first_key_value()?;
             let earliest = sets.get(index)?;
             if earliest.merkle_root() != *merkle_root {
@@ -121,6 +126,7 @@ impl ChosenBlock {
         }
     }
 
+    /// The chosen block's last FEC set, once the chain is anchored there.
     pub(super) fn last_set(&self) -> Option<FecSetIndex> {
         self.chain.last_key_value().map(|(set, _)| *set)
     }

@@ -78,8 +78,8 @@ impl Conflict {
     }
 }
 
-/// A slot's parent and length. Each fact is kept as the shred that stated it, which is the witness if another
-/// disagrees.
+/// A slot's parent and length. Each fact is kept as the shred that stated it. That shred is a *witness*: our evidence
+/// of equivocation if a later one disagrees.
 #[derive(Default)]
 pub(crate) struct SlotBounds {
     /// The data shred that is flagged as last in the slot.

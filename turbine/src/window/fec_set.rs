@@ -2,6 +2,8 @@
 //!
 //! A shred is identified by its leaf in the set's Merkle tree. Data shreds are leaves 0 to 31, and coding shreds 32 to
 //! 63, so a `u64` has one bit for each.
+//!
+//! A set is *buffered* while we hold its shreds, and *released* once we have freed all but the first, its *witness*.
 
 use super::conflict::{Conflict, Verdict};
 use crate::shredder::{SET_LEN, padding};
@@ -21,6 +23,7 @@ pub(super) const TABLE_BYTES: usize = SHREDS_PER_SET * size_of::<Option<Shred<Si
 pub(crate) struct FecSetState {
     /// The first shred to arrive. It fixes the Merkle root, and is our half of a duplicate proof.
     witness: Shred<Signed>,
+    /// The leaves that have arrived under the witness's Merkle root, whether or not we still hold their shreds.
     seen: u64,
     /// The shreds by leaf. Empty once the set is released.
     shreds: Vec<Option<Shred<Signed>>>,
@@ -192,7 +195,8 @@ impl FecSetState {
         SET_LEN.saturating_sub(usable.count_ones())
     }
 
-    /// Whether data is missing, and we have enough shreds to recover it.
+    /// Whether data is missing, and we have enough shreds to recover it. With `restores_padding`, the empty shreds that
+    /// pad the set count too, because we can rebuild them.
     pub(super) fn is_recoverable(&self, restores_padding: bool) -> bool {
         if self.has_all_data() || self.has_bad_coding_shreds {
             return false;

@@ -2,7 +2,8 @@
 //!
 //! Agave's `WindowService` does this inside the blockstore. We keep the slots above the root in memory instead, so
 //! replay never has to read a batch back. An FEC set is *buffered* until its batch goes to replay. It is then
-//! *released*: we free its shreds, and keep only what it takes to recognize repeats and conflicts.
+//! *released*: we free its shreds, and keep only what it takes to recognize repeats and conflicts. The config and the
+//! metrics call a released set a *mark*.
 //!
 //! | file | holds |
 //! |---|---|
@@ -63,6 +64,7 @@ pub(crate) struct WindowService {
     orphans: BoundedMap<Slot, Now>,
     buffered_sets: EvictionOrder,
     released_sets: BoundedMap<SetId, ()>,
+    /// The block that the node wants from each duplicate slot. See [`Self::choose_block`].
     choices: BoundedMap<Slot, ChosenBlock>,
     /// Each kind of conflict that we have reported, and whether it came with a proof. This outlives a purged block.
     reported: BoundedMap<Slot, BTreeMap<DuplicateReason, bool>>,
@@ -127,12 +129,12 @@ impl WindowService {
     /// so it is safe to ask about an unverified shred.
     pub(crate) fn check_room(&self, set: SetId) -> Result<(), DropReason> {
         let is_full = self.blocks.len() >= self.config.slots_max;
-        if is_full
-            && self
-                .blocks
+        let is_above_all_blocks = || {
+            self.blocks
                 .last_key_value()
                 .is_none_or(|(highest, _)| *highest < set.slot)
-        {
+        };
+        if is_full && is_above_all_blocks() {
             return Err(DropReason::SlotsFull);
         }
         if self.needs_eviction(set) && !self.buffered_sets.has_farther(set) {
@@ -141,6 +143,7 @@ impl WindowService {
         Ok(())
     }
 
+    /// Whether a shred of this set would take us over the limit of buffered sets.
     fn needs_eviction(&self, set: SetId) -> bool {
         let is_full = self.buffered_sets.len() >= self.config.sets_max;
         is_full && self.block(set.slot).is_none_or(Block::is_incomplete) && !self.buffered_sets.contains(set)
@@ -320,6 +323,7 @@ impl WindowService {
         }
     }
 
+    /// Adds a set to the index of released sets. If that is full, the highest one is evicted from its block.
     fn track_released(&mut self, cx: &mut Context, set: SetId) {
         let Some((evicted, ())) = self.released_sets.insert(set, ()) else {
             return;
@@ -373,7 +377,7 @@ impl WindowService {
     }
 
     /// Stores the queued shreds ahead of the input's other effects, so that we never vote for a block that is not in
-    /// the ledger.
+    /// the ledger. `first_effect` is the position in `cx.effects` at which the input's effects begin.
     pub(crate) fn flush(&mut self, cx: &mut Context, first_effect: usize) {
         if !self.unstored.is_empty() {
             let shreds = std::mem::take(&mut self.unstored);
@@ -405,7 +409,8 @@ impl WindowService {
             .filter(|set| set.is_recoverable(self.restores_padding))
     }
 
-    /// Ends a recovery job. Returns its set and the shreds to insert, or `None` if the job is unknown.
+    /// Ends a recovery job. Returns its set and the shreds to insert, or `None` if the job is unknown. `are_valid`
+    /// checks the headers of the recovered shreds.
     pub(crate) fn finish_recovery(
         &mut self,
         cx: &mut Context,
@@ -465,6 +470,7 @@ impl WindowService {
         }
     }
 
+    /// Removes a block and its entries in the indexes. Unlike [`Self::purge_slot`], this keeps the slot's timeline.
     fn remove_block(&mut self, slot: Slot) {
         self.blocks.remove(&slot);
         self.incomplete.remove(&slot);

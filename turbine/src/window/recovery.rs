@@ -12,7 +12,9 @@ use sundog_types::{
 pub(crate) const DECODING_MAX: usize = 64;
 /// Estimates the memory of a job's input and output.
 const JOB_BYTES: usize = 2 * SHREDS_PER_KIND * (CODE_SHRED_SIZE + size_of::<Shred<Signed>>());
-pub(crate) const BYTES_MAX: usize = DECODING_MAX * JOB_BYTES + SETS_MAX * 32;
+/// Estimates the memory of a set's entry in the queue.
+const WAITING_BYTES: usize = 32;
+pub(crate) const BYTES_MAX: usize = DECODING_MAX * JOB_BYTES + SETS_MAX * WAITING_BYTES;
 
 /// A job that recovers an FEC set on the thread pool, in about 100 microseconds. See [`crate::Effect::Recover`].
 #[derive(Clone, Debug)]
@@ -104,7 +106,7 @@ impl RecoveryQueue {
     }
 
     pub(crate) fn held_bytes(&self) -> usize {
-        JOB_BYTES * self.jobs.len() + 32 * self.waiting.len()
+        JOB_BYTES * self.jobs.len() + WAITING_BYTES * self.waiting.len()
     }
 }
 

@@ -1,4 +1,7 @@
 //! The machine: routes each transaction from verification to our own blocks, to other leaders, or to both.
+//!
+//! To *hold* a transaction is to keep it for our own blocks. To *relay* one is to forward it for a QUIC client, within
+//! a budget. A *submitted* transaction came from our RPC, and stays in the retry pool until it lands or is *lost*.
 
 use crate::bundles::{Bundles, Message, Submission};
 use crate::forwarding::{Forwarding, Port};

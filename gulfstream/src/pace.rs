@@ -37,7 +37,8 @@ const SAMPLES_MAX: usize = 3;
 
 /// We stop waiting for a confirmation after this many slots, because load is not what delays it.
 const CONFIRMATION_TIMEOUT_SLOTS: u32 = 5;
-/// How many of our blocks await confirmation. When full, new blocks are not tracked: the oldest is overdue first.
+/// The most blocks of ours whose confirmation is awaited. When full, new blocks are not tracked, because the oldest is
+/// overdue first.
 const AWAITED_MAX: usize = 8;
 
 /// The transactions that were confirmed in one span of time.
@@ -110,7 +111,7 @@ impl IngressPacer {
         if delay < self.baseline {
             self.baseline = delay;
         } else if confirmed <= NEARLY_EMPTY_MAX {
-            // Only nearly empty blocks show how slow the network is.
+            // Only nearly empty blocks show how slow the network is. Each moves the baseline an eighth of the way.
             self.baseline += (delay - self.baseline) / 8;
         }
 

@@ -1,4 +1,6 @@
 //! A trace of what happened to each transaction on this node, to explain why one did not land. No decision depends on it.
+//!
+//! A *mark* is one entry of that trace. A step *loses* a transaction if the node gives up on it there.
 
 use crate::{DropReason, Source};
 use bytes::Bytes;

@@ -1,6 +1,8 @@
 //! The stake that voted for each block: Agave's `VoteTracker`.
 //!
 //! Votes are counted by slot and bank hash, whether or not we have the block, because they often arrive before it.
+//!
+//! An *electorate* is the set of staked vote accounts of one epoch. It weighs the votes for the slots of that epoch.
 
 use crate::{fork_choice::BlockKey, metrics::DropReason};
 use std::cmp::Reverse;

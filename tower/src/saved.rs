@@ -20,6 +20,11 @@ pub(crate) const MAX_FILE_BYTES: usize = 4_096;
 /// The version tag that is written and read.
 const VERSION: u32 = 1;
 
+/// The size of the tag that begins a vote instruction, and of the tag that replaces it in the file.
+const TAG_BYTES: usize = 4;
+/// The size of the last timestamp, which ends the file: a slot and a time in seconds.
+const TIMESTAMP_BYTES: usize = 16;
+
 /// The kinds of votes, in the order of their tags in the file, each with the tag of its instruction.
 const KINDS: [(VoteKind, u32); 4] = [
     (VoteKind::Vote, 2),
@@ -107,8 +112,7 @@ impl SavedTower {
         };
         data.extend(bincode::serialize(&state).expect("a vote state is plain data"));
 
-        // The last vote is stored like its instruction, but with the file's tag in place of the instruction's four
-        // bytes.
+        // The last vote is stored like its instruction, but with the file's tag in place of the instruction's.
         let last_vote = VoteInstruction {
             switch_proof: None,
             ..self.last_vote.clone()
@@ -121,7 +125,7 @@ impl SavedTower {
             .position(|(kind, _)| *kind == last_vote.kind)
             .expect("every kind has its tag");
         data.extend((file_tag as u32).to_le_bytes());
-        data.extend(&instruction[4..]);
+        data.extend(&instruction[TAG_BYTES..]);
 
         let (timestamp_slot, timestamp) = self.last_timestamp;
         data.extend(timestamp_slot.to_le_bytes());
@@ -187,11 +191,11 @@ fn decode_body(bytes: &[u8]) -> Result<SavedTower, SavedError> {
         .deserialize_from(&mut rest)
         .map_err(|_| SavedError::Malformed("not a vote state"))?;
 
-    // The last vote has no length prefix, so it ends where the 16 bytes of the timestamp begin.
-    let (file_tag, rest) = split_array::<4>(rest)?;
+    // The last vote has no length prefix, so it ends where the timestamp begins.
+    let (file_tag, rest) = split_array::<TAG_BYTES>(rest)?;
     let vote_len = rest
         .len()
-        .checked_sub(16)
+        .checked_sub(TIMESTAMP_BYTES)
         .ok_or(SavedError::Malformed("it ends early"))?;
     let (vote_bytes, timestamp) = rest.split_at(vote_len);
     let (slot, seconds) = split_array::<8>(timestamp)?;

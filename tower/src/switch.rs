@@ -61,7 +61,7 @@ pub struct SwitchQuery<'a> {
 /// Checks whether more than [`THRESHOLD`] of the stake is locked out of our last vote's fork, so that we may leave it
 /// for the candidate: Agave's `check_switch_threshold`.
 #[must_use]
-pub fn check(question: &SwitchQuery<'_>) -> Switch {
+pub fn check(query: &SwitchQuery<'_>) -> Switch {
     let SwitchQuery {
         root,
         last_vote,
@@ -69,16 +69,16 @@ pub fn check(question: &SwitchQuery<'_>) -> Switch {
         stakes,
         total,
         ..
-    } = *question;
-    let mut ancestors = Ancestors::new(question);
+    } = *query;
+    let mut ancestors = Ancestors::new(query);
 
     // Fork choice only falls back to an ancestor of our vote when it has excluded a duplicate block in between.
-    if let Some(duplicate) = question.duplicate
+    if let Some(duplicate) = query.duplicate
         && ancestors.of_last_vote.contains(candidate)
     {
         return Switch::Rollback { duplicate };
     }
-    if question.known && (candidate == last_vote || ancestors.of_candidate.contains(last_vote)) {
+    if query.known && (candidate == last_vote || ancestors.of_candidate.contains(last_vote)) {
         return Switch::SameFork;
     }
 
@@ -93,7 +93,7 @@ pub fn check(question: &SwitchQuery<'_>) -> Switch {
     };
 
     // A landed vote counts if it is for another fork, and its lockout reaches our last vote.
-    for &(tip, lockouts) in &question.tips {
+    for &(tip, lockouts) in &query.tips {
         if tip <= root || !ancestors.is_valid_switching_proof_vote(tip) {
             continue;
         }
@@ -106,7 +106,7 @@ pub fn check(question: &SwitchQuery<'_>) -> Switch {
     }
 
     // Votes may have no block to land in during a partition, so later gossip votes count too.
-    for (voter, &slot) in question.heard {
+    for (voter, &slot) in query.heard {
         if slot > last_vote && ancestors.is_valid_switching_proof_vote(slot) && completes_proof(voter) {
             return Switch::Proven;
         }
@@ -120,27 +120,27 @@ pub fn check(question: &SwitchQuery<'_>) -> Switch {
 
 /// The ancestors of the last vote and of the candidate.
 struct Ancestors<'a> {
-    question: &'a SwitchQuery<'a>,
+    query: &'a SwitchQuery<'a>,
     of_last_vote: Fork,
     of_candidate: Fork,
-    /// Cached by block, because many validators vote for the same few blocks.
+    /// The results of [`Self::is_valid_switching_proof_vote`], because many validators vote for the same few blocks.
     is_valid: BTreeMap<Slot, bool>,
 }
 
 impl<'a> Ancestors<'a> {
-    fn new(question: &'a SwitchQuery<'a>) -> Self {
-        let parent_of = question.parents;
+    fn new(query: &'a SwitchQuery<'a>) -> Self {
+        let parent_of = query.parents;
         let ancestors_of = |slot| Fork(successors(parent_of(slot), |&slot| parent_of(slot)).collect());
 
-        let of_last_vote = if question.known {
-            ancestors_of(question.last_vote)
+        let of_last_vote = if query.known {
+            ancestors_of(query.last_vote)
         } else {
-            Fork(question.purged.into_iter().flatten().rev().copied().collect())
+            Fork(query.purged.into_iter().flatten().rev().copied().collect())
         };
         Self {
-            question,
+            query,
             of_last_vote,
-            of_candidate: ancestors_of(question.candidate),
+            of_candidate: ancestors_of(query.candidate),
             is_valid: BTreeMap::new(),
         }
     }
@@ -149,8 +149,8 @@ impl<'a> Ancestors<'a> {
     /// some of the blocks that we would abandon.
     fn is_valid_switching_proof_vote(&mut self, block: Slot) -> bool {
         *self.is_valid.entry(block).or_insert_with(|| {
-            for slot in successors(Some(block), |&slot| (self.question.parents)(slot)) {
-                if self.question.known && slot == self.question.last_vote {
+            for slot in successors(Some(block), |&slot| (self.query.parents)(slot)) {
+                if self.query.known && slot == self.query.last_vote {
                     return false;
                 }
                 if slot != block && self.of_last_vote.contains(slot) {
@@ -158,7 +158,7 @@ impl<'a> Ancestors<'a> {
                 }
             }
 
-            // We know nothing about a stray vote's fork, so every fork counts as a different one.
+            // If we know nothing about our last vote's fork, as after a restart, every fork counts as a different one.
             self.of_last_vote.0.is_empty()
         })
     }

@@ -48,6 +48,7 @@ pub fn failures(
     failures_of(&CHECKS, stack, candidate, voted, total_stake)
 }
 
+/// Like [`failures`], for any list of checks. Each is a depth and the share of stake that it requires.
 pub(crate) fn failures_of(
     checks: &[(usize, f64)],
     stack: &Lockouts,

@@ -33,12 +33,12 @@ pub struct Start {
 /// The votes that we know we cast, and any evidence of others.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct VoteHistory {
-    /// What we know by now about earlier runs.
+    /// What we know about earlier runs. It begins as the [`Start`] settings, and is updated as we learn more.
     earlier: Start,
-    /// The latest vote of ours that we did not recognize.
+    /// The slot of the latest *lost* vote: one from our account that we did not recognize.
     lost: Option<Slot>,
     /// The last slot that the shallow lockouts of lost votes may cover.
-    until: Slot,
+    wait_until: Slot,
     /// Our tower after each vote of this run.
     ours: BTreeMap<Slot, Lockouts>,
 }
@@ -74,7 +74,8 @@ impl VoteHistory {
         }
     }
 
-    /// Extends the wait after a lost vote until this tower's shallow lockouts have expired.
+    /// Extends the wait after a lost vote until this tower's shallow lockouts have expired. Those are the ones that
+    /// have not passed the vote threshold.
     pub(crate) fn wait_out(&mut self, tower: &Lockouts) {
         let is_shallow = |vote: &&Lockout| vote.confirmations as usize <= threshold::DEPTH;
         let last = tower
@@ -83,7 +84,7 @@ impl VoteHistory {
             .filter(is_shallow)
             .map(Lockout::last_locked_out)
             .max();
-        self.until = self.until.max(last.unwrap_or_default());
+        self.wait_until = self.wait_until.max(last.unwrap_or_default());
     }
 
     /// Whether we can account for a tower of ours. An earlier run may have voted for the same slot as this one, so the
@@ -105,7 +106,7 @@ impl VoteHistory {
 
         // Later votes may have been sent without landing. The vote threshold limits how long they can lock us out.
         self.wait_out(tower);
-        self.until = self.until.max(last.saturating_add(1 << threshold::DEPTH));
+        self.wait_until = self.wait_until.max(last.saturating_add(1 << threshold::DEPTH));
 
         is_newer && self.earlier.permitted
     }
@@ -116,7 +117,7 @@ impl VoteHistory {
             Some(last) if !self.earlier.permitted => Err(Abstain::Forgotten { last }),
             _ if self.earlier.reexecute => Err(Abstain::Reexecuting),
             _ if self.earlier.listen => Err(Abstain::Listening),
-            Some(_) if slot <= self.until => Err(Abstain::Waiting { until: self.until }),
+            Some(_) if slot <= self.wait_until => Err(Abstain::Waiting { until: self.wait_until }),
             _ => Ok(()),
         }
     }

@@ -1,4 +1,7 @@
 //! From votes to certificates, and from certificates to ready parents and finality.
+//!
+//! A *ready parent* is a certified block that a leader window may build on, because every slot in between has a skip
+//! certificate. A *claim* is what a certificate proves.
 
 use crate::{
     Effect, Refusal, Votor,

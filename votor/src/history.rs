@@ -11,6 +11,9 @@ use sundog_types::{
 /// The first bytes of the file. The last of them is the format's version.
 const MAGIC: &[u8; 8] = b"votor\0\0\x01";
 
+/// Certificates are stored as datagrams, which need a shred version. The file always uses this one.
+const SHRED_VERSION: u16 = 0;
+
 /// What a node must remember to vote safely.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
@@ -102,7 +105,7 @@ impl History {
     pub(crate) fn take_certificates(&mut self) -> Vec<Certificate> {
         let mut certificates = Vec::new();
         for datagram in std::mem::take(&mut self.certificates) {
-            if let Ok(Message::Certificate(certificate)) = Message::decode(&datagram, 0) {
+            if let Ok(Message::Certificate(certificate)) = Message::decode(&datagram, SHRED_VERSION) {
                 certificates.push(certificate);
             }
         }
@@ -111,7 +114,7 @@ impl History {
 
     pub(crate) fn encode<'a>(&self, identity: &Pubkey, certificates: impl Iterator<Item = &'a Certificate>) -> Vec<u8> {
         let datagrams: Vec<Vec<u8>> = certificates
-            .map(|certificate| Message::Certificate(certificate.clone()).encode(0))
+            .map(|certificate| Message::Certificate(certificate.clone()).encode(SHRED_VERSION))
             .collect();
 
         // `decode` reads this as `(Pubkey, History)`, so the order must match the fields.

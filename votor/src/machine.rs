@@ -1,4 +1,7 @@
 //! Votor as a state machine.
+//!
+//! A *ready parent* is a certified block that a leader window may build on, because every slot in between has a skip
+//! certificate. A validator's *rank* is its index among the stakes of an epoch.
 
 use crate::{Effect, EpochRanks, History, Input, outbox::Outbox, pool::Pool, timers::Timers};
 use std::{
@@ -40,6 +43,7 @@ pub struct Votor {
     pub(crate) config: Config,
     /// Keyed by each epoch's first slot.
     epochs: BoundedMap<Slot, EpochRanks>,
+    /// The votes and certificates of each slot.
     pub(crate) pools: BTreeMap<Slot, Pool>,
     /// The ready parents of each window, keyed by its first slot.
     pub(crate) ready: BTreeMap<Slot, BTreeSet<BlockRef>>,
@@ -56,6 +60,7 @@ pub struct Votor {
     pub(crate) last_proven_final: Slot,
     /// The newest slot that has a ready parent or follows a final block.
     pub(crate) current: Slot,
+    /// Whether we vote: set by [`Input::Start`], and cleared by [`Input::Pause`].
     pub(crate) is_started: bool,
 }
 

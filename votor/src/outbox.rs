@@ -7,9 +7,12 @@ use sundog_types::{
     alpenglow::{Message, Signature, Vote},
 };
 
+/// The save ID of a vote that was durable before it was queued again. Real IDs start at 1.
+const ALREADY_SAVED: u64 = 0;
+
 /// A vote of ours, and how far it is on its way out.
 struct OwnVote {
-    /// The save that makes it durable, or 0 if an earlier run saved it.
+    /// The ID of the save that makes it durable, or [`ALREADY_SAVED`].
     save: u64,
     signature: Option<Signature>,
     is_sent: bool,
@@ -26,9 +29,11 @@ pub(crate) struct Outbox {
     requested: u64,
     /// The ID of the last save that completed.
     saved: u64,
+    /// Whether the history has a vote that no save includes yet.
     is_dirty: bool,
     /// The messages that remain in the current round of repeats.
     pub(crate) repeats: VecDeque<Message>,
+    /// When the next message is repeated, unless the cluster makes progress first.
     pub(crate) repeat_at: Option<Now>,
 }
 
@@ -53,7 +58,7 @@ impl Outbox {
         // After a pause, the vote may be from this run and still wait for its save.
         let save = match self.votes.get(&(vote.slot(), vote)) {
             Some(own) if own.save > self.saved => own.save,
-            _ => 0,
+            _ => ALREADY_SAVED,
         };
         self.insert_unsigned(vote, save);
     }
@@ -105,7 +110,7 @@ impl Outbox {
             own.is_sent = true;
             out.push(Effect::Send(Message::Vote(*vote, signature).into()));
             // A vote that is only being sent again was reported the first time.
-            if own.save > 0 {
+            if own.save != ALREADY_SAVED {
                 out.push(Effect::Voted(*vote));
             }
             sent.push((*vote, signature));

@@ -1,4 +1,7 @@
 //! The votes and certificates of one slot.
+//!
+//! A *claim* is what a certificate proves. Its votes are of one *plain* kind, such as a skip vote, and for some claims
+//! also of the matching fallback kind.
 
 use crate::Refusal;
 use std::collections::BTreeMap;

@@ -54,17 +54,17 @@ impl Votor {
 
     pub(crate) fn on_signed(&mut self, now: Now, vote: Vote, signature: Signature, out: &mut Vec<Effect>) {
         if self.outbox.set_signature(vote, signature) {
-            self.release(now, out);
+            self.send_ready_votes(now, out);
         }
     }
 
     pub(crate) fn on_saved(&mut self, now: Now, id: u64, out: &mut Vec<Effect>) {
         self.outbox.finish_save(id);
-        self.release(now, out);
+        self.send_ready_votes(now, out);
     }
 
     /// Sends the votes that are ready, and counts them like those of any other validator.
-    fn release(&mut self, now: Now, out: &mut Vec<Effect>) {
+    fn send_ready_votes(&mut self, now: Now, out: &mut Vec<Effect>) {
         for (vote, signature) in self.outbox.send_ready(out) {
             if let Some(rank) = self.own_rank(vote.slot()) {
                 self.add_vote(now, rank, vote, signature, out);

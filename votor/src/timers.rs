@@ -7,6 +7,8 @@ use sundog_types::{Now, Slot, bounded::before, schedule::LEADER_WINDOW_SLOTS};
 pub const TIMEOUT_MARGIN: Duration = Duration::from_millis(400);
 /// After this long without finality the network may be slower than the margin allows, so the margin grows.
 const STALL_AFTER: Duration = Duration::from_secs(10);
+/// During a stall, each window adds this fraction to the margin: 5%.
+const MARGIN_GROWTH_DIVISOR: u32 = 20;
 const MARGIN_MAX: Duration = Duration::from_secs(3_600);
 
 /// The slots of the leader window that contains a slot.
@@ -29,8 +31,8 @@ pub(crate) struct Timers {
     /// [`TIMEOUT_MARGIN`], or more during a stall.
     margin: Duration,
     finalized_at: Now,
-    /// Slots before this one time out by this time at the latest.
-    early: Option<(Slot, Now)>,
+    /// The last call to [`Self::expire_early`], which also applies to windows that start later.
+    early_expiry: Option<(Slot, Now)>,
 }
 
 impl Timers {
@@ -40,7 +42,7 @@ impl Timers {
             started_until: Slot::ZERO,
             margin: TIMEOUT_MARGIN,
             finalized_at: now,
-            early: None,
+            early_expiry: None,
         }
     }
 
@@ -53,7 +55,7 @@ impl Timers {
         self.started_until = window.end;
 
         if now.since(self.finalized_at) >= STALL_AFTER {
-            self.margin = (self.margin + self.margin / 20).min(MARGIN_MAX);
+            self.margin = (self.margin + self.margin / MARGIN_GROWTH_DIVISOR).min(MARGIN_MAX);
         }
 
         // A slot's deadline depends on its position in the whole window, even if we join in the middle.
@@ -63,13 +65,14 @@ impl Timers {
                     .insert(slot, now.after(self.margin + slot_time * position));
             }
         }
-        if let Some((end, at)) = self.early {
+        if let Some((end, at)) = self.early_expiry {
             self.expire_early(end, at);
         }
     }
 
+    /// Makes the slots before `end` time out by `at`.
     pub(crate) fn expire_early(&mut self, end: Slot, at: Now) {
-        self.early = Some((end, at));
+        self.early_expiry = Some((end, at));
         for (_, deadline) in self.deadlines.range_mut(..end) {
             *deadline = at.min(*deadline);
         }

@@ -15,7 +15,7 @@ pub(super) const REMEMBERED_MAX: usize = 4 * WAITING_MAX;
 /// Bundles that the thread pool verifies at a time, so that votes and transactions are not held up.
 const CHECKS_MAX: usize = 4;
 
-/// An offer with the node that sent it.
+/// Identifies an offer: the node that sent it, and that node's ID for it.
 type Origin = (Pubkey, OfferId);
 
 /// A verified bundle that competes for our blocks.
@@ -23,7 +23,7 @@ type Origin = (Pubkey, OfferId);
 pub struct Candidate {
     origin: Origin,
     /// When its auction closes.
-    since: Now,
+    closes_at: Now,
     /// The blocks before this slot had no room for it.
     first_slot: Slot,
     pub bid: Bid,
@@ -69,7 +69,7 @@ pub struct Auction {
     seen: Recent<Origin, Option<Rejection>>,
     /// The bid of the last bundle that wrote each account.
     winners: Recent<Pubkey, Bid>,
-    /// Rejections for their senders. The timeout is due while there are any.
+    /// The rejections that have yet to be sent, each with its recipient. While there are any, a timeout is due at once.
     pub(super) outbox: Vec<(Pubkey, Message)>,
 }
 
@@ -132,7 +132,7 @@ impl Auction {
         let winner = accounts
             .iter()
             .filter_map(|account| self.winners.get(account))
-            .find(|(recorded_at, _)| recorded_at.reached(candidate.since))
+            .find(|(recorded_at, _)| recorded_at.reached(candidate.closes_at))
             .map(|(_, bid)| *bid);
         self.send_rejection(candidate.origin, Rejection { reason, winner });
     }
@@ -196,7 +196,7 @@ impl Auction {
         let bid = Bid { tip_lamports, units };
         self.open_bids.push(Candidate {
             origin,
-            since: closes_at,
+            closes_at,
             first_slot: Slot::ZERO,
             bid,
             transactions,

@@ -2,6 +2,8 @@
 //!
 //! A transaction goes to two leaders at once. A bundle goes to one, and is valid only for that leader's window.
 //! Otherwise the second leader could land a bundle that the first has rejected, after its sender was told so.
+//!
+//! An *offer* is one such attempt. A *ticket* is the number under which RPC reports a bundle's status.
 
 use super::wire::{Body, Bundle, Message, OfferId, Rejection};
 use crate::leaders::UpcomingLeaders;

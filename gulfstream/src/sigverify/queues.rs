@@ -68,10 +68,13 @@ pub(crate) struct PacketMeta {
 #[derive(Default)]
 pub(crate) struct Queues {
     votes: VecDeque<(PacketMeta, Bytes)>,
+    /// Transactions from our RPC.
     submitted: VecDeque<(PacketMeta, Bytes)>,
+    /// Transactions from clients and other validators.
     transactions: VecDeque<(PacketMeta, Bytes)>,
     in_flight: BTreeMap<u64, Vec<PacketMeta>>,
     last_id: u64,
+    /// Enforces [`PARTIAL_BATCH_RATE`].
     partial_batches: Bucket,
     /// When the batch that we are coalescing is due.
     pub(crate) coalesce_until: Option<Now>,

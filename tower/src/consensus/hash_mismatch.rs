@@ -3,6 +3,9 @@
 //! Two bank hashes for one slot mean either a duplicate block, which repair resolves, or two results for the same
 //! block, which it cannot. Agave treats both alike: `dump_then_repair_correct_slots` retries, and eventually panics. We
 //! tell them apart by the block ID in each vote, and stop voting while a mismatch lasts.
+//!
+//! A slot is *disputed* while more than a third of the stake has another bank hash for our block. The dispute becomes
+//! a *mismatch* once it outlasts [`GRACE_SLOTS`], or the other side has more than [`DECISIVE_SHARE`] of the stake.
 
 use super::{gossip_votes::LatestGossipVotes, progress_map::ProgressMap};
 use crate::commitment::{Commitment, Level, is_superminority};

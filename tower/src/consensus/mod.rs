@@ -52,8 +52,8 @@ use std::sync::Arc;
 use sundog_types::{Effects, Hash, Machine, Now, Pubkey, Slot, schedule::LEADER_WINDOW_SLOTS, sign::Sign};
 use voting::Voting;
 
-/// A node that trails the duplicate-confirmed fork by less than this is most likely still repairing it. It must be less
-/// than the votes that are kept of each voter.
+/// A node is *stranded* if it trails the duplicate-confirmed fork by this many slots. With a smaller gap, it is most
+/// likely still repairing that fork. This must be less than the number of votes that are kept of each voter.
 const STRANDED_SLOTS: u64 = 32;
 
 /// Tower BFT for one node.
@@ -205,12 +205,11 @@ impl Consensus {
     }
 
     /// Like [`Self::duplicate_confirmed_version`], for a slot whose block we have stored. `stored_id` is the ID of that
-    /// block, and
-    /// `leader` is the identity that signed it.
+    /// block, and `leader` is the identity that signed it.
     ///
     /// A leader votes for its own block without an ID, so the other voters may fall short of a third. An honest leader
-    /// signs only one block, so a node that is stranded counts that vote for the stored one
-    /// (protocol/tower.md#duplicates).
+    /// signs only one block, so a node that is stranded far below the confirmed fork counts that vote for the stored
+    /// block (protocol/tower.md#duplicates).
     #[must_use]
     pub fn duplicate_confirmed_version_of_stored(
         &self,
@@ -233,8 +232,9 @@ impl Consensus {
         Some((hash, block_id))
     }
 
-    /// Whether we have yet to replay the latest block that was duplicate-confirmed [`STRANDED_SLOTS`] before `slot`, or
-    /// know of none for twice as long.
+    /// Whether we are stranded below `slot`. Take the latest duplicate-confirmed block that is at least
+    /// [`STRANDED_SLOTS`] before it, or else the root. Either we have not replayed that block, or it is more than twice
+    /// as far back.
     fn is_stranded_below(&self, slot: Slot) -> bool {
         let earlier = self
             .commitment

@@ -1,5 +1,8 @@
 //! The voting rules: which block to vote for, and which to build on. Agave has them in `consensus/fork_choice.rs`.
 //!
+//! A *super refresh* is a new vote for the tip of our own fork. We cast one if we cannot leave that fork, and our last
+//! vote can no longer land.
+//!
 //! Every function here is pure. [`select_vote_and_reset_forks`] is the entry point, and the rules follow in its order.
 
 use super::progress_map::{LastVote, ProgressMap};

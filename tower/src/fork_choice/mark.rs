@@ -1,4 +1,6 @@
 //! The operations that mark duplicate blocks, set the root, and remove leaves and voters.
+//!
+//! As in Agave, a block is *invalid* while it or one of its ancestors is a duplicate that is not duplicate-confirmed.
 
 use super::{BlockKey, ForkChoice};
 use sundog_types::Pubkey;
@@ -8,22 +10,21 @@ impl ForkChoice {
     /// for its ancestors. Returns `false` and changes nothing if the block is unknown or already confirmed.
     pub fn mark_invalid(&mut self, key: &BlockKey) -> bool {
         let Some(id) = self.tree.find(key) else { return false };
-        if self.tree.at(id).confirmed {
+        if self.tree.at(id).is_duplicate_confirmed {
             return false;
         }
 
+        let (slot, _) = *key;
         for descendant in self.tree.subtree(id) {
             let node = self.tree.at_mut(descendant);
-            node.invalid = node.invalid.max(Some(key.0));
+            node.latest_invalid_ancestor = node.latest_invalid_ancestor.max(Some(slot));
             // All its children are invalid too, so none of them may be followed.
             node.heaviest = None;
         }
 
         if let Some(parent) = self.tree.at(id).parent {
             self.tree.select_best_children(parent);
-            // No stake moves, but invalid ancestors choose their children again on any update.
-            self.tree.queue_change(parent, 0);
-            self.tree.propagate();
+            self.tree.reselect_invalid_ancestors(parent);
         }
         true
     }
@@ -34,23 +35,25 @@ impl ForkChoice {
         let Some(id) = self.tree.find(key) else {
             return Vec::new();
         };
-        let path: Vec<_> = self.tree.path_to_root(id).collect();
+        let path_to_root: Vec<_> = self.tree.path_to_root(id).collect();
+        let ancestors = &path_to_root[1..];
         let mut affected = self.tree.subtree(id);
-        affected.extend(&path[1..]);
+        affected.extend(ancestors);
 
         // A descendant stays invalid if a later duplicate block lies between this one and it.
+        let (slot, _) = *key;
         for &id in &affected {
             let node = self.tree.at_mut(id);
-            if node.invalid <= Some(key.0) {
-                node.invalid = None;
+            if node.latest_invalid_ancestor <= Some(slot) {
+                node.latest_invalid_ancestor = None;
             }
         }
 
         let mut newly_confirmed = Vec::new();
-        for &id in &path {
+        for &id in &path_to_root {
             let node = self.tree.at_mut(id);
-            if !node.confirmed {
-                node.confirmed = true;
+            if !node.is_duplicate_confirmed {
+                node.is_duplicate_confirmed = true;
                 newly_confirmed.push(node.key);
             }
         }
@@ -97,7 +100,7 @@ impl ForkChoice {
         self.voters.retain(|account, voter| {
             let is_kept = keep(account);
             if !is_kept && let Some(node) = voter.node {
-                self.tree.shift(node, voter.stake.wrapping_neg());
+                self.tree.remove_stake(node, voter.stake);
             }
             is_kept
         });

@@ -127,7 +127,9 @@ impl ForkChoice {
     /// [`Self::get`], which walks to the tips.
     #[must_use]
     pub fn is_confirmed(&self, key: &BlockKey) -> bool {
-        self.tree.find(key).is_some_and(|id| self.tree.at(id).confirmed)
+        self.tree
+            .find(key)
+            .is_some_and(|id| self.tree.at(id).is_duplicate_confirmed)
     }
 
     /// The stake of voters whose newest vote is this block or a descendant, in lamports.
@@ -153,8 +155,8 @@ impl ForkChoice {
             best,
             deepest,
             parent: node.parent.map(|parent| self.tree.at(parent).key),
-            latest_invalid_ancestor: node.invalid,
-            duplicate_confirmed: node.confirmed,
+            latest_invalid_ancestor: node.latest_invalid_ancestor,
+            duplicate_confirmed: node.is_duplicate_confirmed,
         }
     }
 
@@ -226,8 +228,10 @@ impl ForkChoice {
                 continue;
             };
 
-            // Take back the stake that was counted then, because the voter's stake may have changed with the epoch.
-            let new_stake = stake_of(&voter, block.0);
+            let (slot, _) = block;
+            let new_stake = stake_of(&voter, slot);
+
+            // Subtract the stake that the previous vote was counted with, because it may have changed with the epoch.
             if let Some(previous) = previous
                 && let Some(old) = previous.node
             {
@@ -235,7 +239,7 @@ impl ForkChoice {
                 self.tree.shift(old, stake.wrapping_neg());
             }
 
-            self.tree.shift(node, new_stake);
+            self.tree.add_stake(node, new_stake);
             entry.insert_entry(Voter {
                 block,
                 node: Some(node),
@@ -253,7 +257,7 @@ impl ForkChoice {
             if voter.node.is_none() && voter.block == block {
                 voter.stake = stake_of(account);
                 voter.node = Some(node);
-                self.tree.shift(node, voter.stake);
+                self.tree.add_stake(node, voter.stake);
             }
         }
         self.tree.propagate();

@@ -12,6 +12,8 @@
 //!         |     |
 //!    -10  A     B  +10
 //! ```
+//!
+//! A block is *invalid* while it or one of its ancestors is a duplicate that is not duplicate-confirmed.
 
 use super::BlockKey;
 use std::cmp::Reverse;
@@ -54,8 +56,9 @@ pub(super) struct Node {
     /// The number of blocks on the longest chain from here, including this one.
     pub(super) height: u32,
     /// The latest unconfirmed duplicate among this block and its ancestors.
-    pub(super) invalid: Option<Slot>,
-    pub(super) confirmed: bool,
+    pub(super) latest_invalid_ancestor: Option<Slot>,
+    /// Whether this block or a descendant is duplicate-confirmed.
+    pub(super) is_duplicate_confirmed: bool,
     /// Whether [`Tree::propagate`] has yet to visit it.
     is_queued: bool,
     /// Whether `heaviest` and `deepest` may be outdated.
@@ -65,14 +68,18 @@ pub(super) struct Node {
 /// The order in which children compete to be the heaviest. The smaller key wins a tie.
 type Weight = (u64, Reverse<BlockKey>);
 /// The order in which children compete to be the deepest: by height, and then as for [`Weight`].
-type Depth = (u32, u64, Reverse<BlockKey>);
+type DepthRank = (u32, u64, Reverse<BlockKey>);
 
 impl Node {
+    fn is_invalid(&self) -> bool {
+        self.latest_invalid_ancestor.is_some()
+    }
+
     fn weight(&self) -> Weight {
         (self.stake_subtree, Reverse(self.key))
     }
 
-    fn depth_rank(&self) -> Depth {
+    fn depth_rank(&self) -> DepthRank {
         (self.height, self.stake_subtree, Reverse(self.key))
     }
 }
@@ -105,14 +112,14 @@ impl Tree {
             key,
             parent,
             height: 1,
-            confirmed: parent.is_none(),
+            is_duplicate_confirmed: parent.is_none(),
             ..Node::default()
         };
         if let Some(parent) = parent {
             let parent = self.at(parent);
             node.next_sibling = parent.first_child;
             node.depth = parent.depth + 1;
-            node.invalid = parent.invalid;
+            node.latest_invalid_ancestor = parent.latest_invalid_ancestor;
         }
 
         let id = match self.free.pop() {
@@ -194,7 +201,7 @@ impl Tree {
         let is_heaviest = match self.at(parent).heaviest {
             Some(rival) => {
                 let rival = self.at(rival);
-                rival.invalid.is_some() || rival.weight() < (0, Reverse(key))
+                rival.is_invalid() || rival.weight() < (0, Reverse(key))
             }
             None => true,
         };
@@ -290,13 +297,23 @@ impl Tree {
     pub(super) fn select_best_children(&mut self, id: Id) {
         let heaviest = self
             .children(id)
-            .filter(|&child| self.at(child).invalid.is_none())
+            .filter(|&child| !self.at(child).is_invalid())
             .max_by_key(|&child| self.at(child).weight());
         let deepest = self.children(id).max_by_key(|&child| self.at(child).depth_rank());
 
         let node = self.at_mut(id);
         node.heaviest = heaviest;
         node.deepest = deepest;
+    }
+
+    /// Counts a vote's stake for a block. [`Self::propagate`] must follow.
+    pub(super) fn add_stake(&mut self, id: Id, stake: u64) {
+        self.shift(id, stake);
+    }
+
+    /// Undoes [`Self::add_stake`]. [`Self::propagate`] must follow.
+    pub(super) fn remove_stake(&mut self, id: Id, stake: u64) {
+        self.shift(id, stake.wrapping_neg());
     }
 
     /// Adds `change` to the stake that voted for exactly this block. A loss is a wrapped negative number.
@@ -308,13 +325,20 @@ impl Tree {
     }
 
     /// Queues a change to the subtree stake of a block and its ancestors. [`Self::propagate`] must follow.
-    pub(super) fn queue_change(&mut self, id: Id, change: u64) {
+    fn queue_change(&mut self, id: Id, change: u64) {
         let node = &mut self.nodes[id.index()];
         node.pending = node.pending.wrapping_add(change);
         if !node.is_queued {
             node.is_queued = true;
             self.queue.push((node.depth, id));
         }
+    }
+
+    /// Makes the invalid ancestors of a block choose their best children again, although no stake has moved.
+    pub(super) fn reselect_invalid_ancestors(&mut self, id: Id) {
+        // A change of zero travels up only as far as the parents are invalid: see `apply_pending`.
+        self.queue_change(id, 0);
+        self.propagate();
     }
 
     /// Propagates the queued changes toward the root.
@@ -367,7 +391,7 @@ impl Tree {
         }
 
         let parent = self.at(id).parent?;
-        if self.at(parent).invalid.is_some() {
+        if self.at(parent).is_invalid() {
             // Any update below an invalid block replaces the heaviest child that `insert` set there.
             self.at_mut(parent).needs_selection = true;
         } else if change != 0 {
@@ -401,7 +425,7 @@ impl Tree {
         let child = self.at(id);
         let beats_weight = |rival: Id| self.at(rival).weight() < child.weight();
         let beats_depth = |rival: Id| self.at(rival).depth_rank() < child.depth_rank();
-        let is_heavier = child.invalid.is_none() && parent_node.heaviest.is_none_or(beats_weight);
+        let is_heavier = !child.is_invalid() && parent_node.heaviest.is_none_or(beats_weight);
         let is_deeper = parent_node.deepest.is_none_or(beats_depth);
 
         let parent_node = self.at_mut(parent);
@@ -440,7 +464,7 @@ impl Tree {
             let child = self.at(child_id);
             stake = stake.wrapping_add(child.stake_subtree);
             height = height.max(child.height + 1);
-            if child.invalid.is_none() && block.heaviest != Some(child_id) {
+            if !child.is_invalid() && block.heaviest != Some(child_id) {
                 let is_lighter = block
                     .heaviest
                     .is_some_and(|heaviest| child.weight() < self.at(heaviest).weight());

@@ -67,7 +67,7 @@ pub struct Activity {
     votes: VoteLog,
     dead_slots: Arc<BTreeMap<Slot, String>>,
     forwards: Arc<VecDeque<Forwards>>,
-    /// How many of the newest rows are of the current slot. They are logged when it ends.
+    /// How many of the newest entries of `forwards` are for the current slot. They are logged when it ends.
     open_rows: usize,
     counters: counters::Counters,
     pub(crate) gossip: MessageLog,

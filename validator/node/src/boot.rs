@@ -198,8 +198,8 @@ impl Boot {
         let signer = &config.signer;
         let ledger_replay = LedgerReplay::new(now, &ledger, root.slot())?;
 
-        // A cluster restart leaves the tower file in place, and the ledger records its fingerprint. So the file stays
-        // void in later boots, until the node replaces it.
+        // A cluster restart voids the saved votes, so that they lock nothing out. The tower file stays in place, and
+        // the ledger records its fingerprint. The file thus remains void in later boots, until the node replaces it.
         let saved = self.tower.as_deref();
         let are_votes_void =
             has_new_hard_fork || saved.is_some_and(|saved| restarts.void_tower == Some(restart::fingerprint(saved)));
@@ -336,6 +336,7 @@ impl Boot {
         })
     }
 
+    /// The node's settings, for a run that starts from `root`.
     pub(crate) fn config(&self, signer: Arc<dyn Sign>, root: &Bank, shred_version: u16, started: Now) -> Config {
         Config {
             identity: signer.identity(),

@@ -4,8 +4,8 @@ use crate::job::{Done, Job};
 use std::collections::BTreeMap;
 use sundog_types::rate::Host;
 
-/// The most datagrams, votes and proofs from gossip that the pool checks at a time, a fraction of a second's work. What
-/// comes beyond is dropped and counted, and gossip brings it again.
+/// The most datagrams, votes and proofs from gossip that the pool checks at a time, a fraction of a second's work. Any
+/// more are dropped and counted, and gossip delivers them again.
 const CHECKS_MAX: usize = 1_024;
 
 /// How many of these are reserved for votes and proofs, which come out of datagrams that were checked.

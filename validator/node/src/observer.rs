@@ -17,12 +17,13 @@ use sundog_types::{
     compact::{CompactCollect, CompactSort},
     executed::ExecutedTransaction,
     health::{Health, Leaderless},
+    schedule::LEADER_WINDOW_SLOTS,
     vote::is_simple_vote,
 };
 
-/// Blocks whose bank hashes are kept, the newest. An older parent is named by its slot alone.
+/// How many of the newest blocks have their bank hashes kept. An older parent is named by its slot alone.
 const HASHES_MAX: usize = 256;
-/// The most failures that are taken from one block or view, the last ones. A flood must not slow the node.
+/// Only the last this many failures are taken from one block or view, so that a flood does not slow the node.
 const FAILURES_MAX: usize = 16;
 /// How often gossip is noted, in milliseconds.
 const GOSSIP_EVERY_MS: u64 = 2_000;
@@ -34,6 +35,7 @@ pub struct Observer {
     hashes: BoundedMap<Slot, Hash>,
     /// The first slot whose leader is not noted.
     leaders_end: u64,
+    /// When gossip was last noted, in milliseconds since the Unix epoch.
     gossip_at: u64,
 }
 
@@ -159,6 +161,7 @@ impl Observer {
         self.vote_observer.note(NoteKind::Gossip { knows, pushes });
     }
 
+    /// Notes the leaders in groups of [`LEADERS_AT_ONCE`] slots, until two groups beyond `clock` are covered.
     fn note_leaders(&mut self, view: &View, clock: u64) {
         self.leaders_end = self.leaders_end.max(clock - clock % LEADERS_AT_ONCE);
         while self.leaders_end < clock + 2 * LEADERS_AT_ONCE {
@@ -261,6 +264,7 @@ fn error_text(error: &TransactionError) -> String {
     }
 }
 
+/// A word or two on what is wrong with the node, if anything is.
 fn problem(view: &View) -> Option<&'static str> {
     if view.stranded.is_some() {
         return Some("stranded");
@@ -280,6 +284,7 @@ fn problem(view: &View) -> Option<&'static str> {
 /// The code and the text of an event that is not routine. The text has RPC's slot numbers.
 fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
     let number = |slot: &Slot| timeline.rpc_slot(*slot);
+    let begins_window = |slot: Slot| slot.get().is_multiple_of(LEADER_WINDOW_SLOTS);
     Some(match event {
         Event::Lost { slot, .. } => Code::BlockDumped.event(format!(
             "dumped its block for slot {}: the cluster chose a different version",
@@ -294,7 +299,7 @@ fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
             vote: alpenglow::Vote::Skip(slot),
             mine: true,
             ..
-        } if slot.next().get().is_multiple_of(4) => Code::SkipVote.event(format!(
+        } if begins_window(slot.next()) => Code::SkipVote.event(format!(
             "voted to skip the rest of the leader window up to slot {}",
             number(slot)
         )),
@@ -304,7 +309,7 @@ fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
             number(lowest)
         )),
         // Reported once per leader window, at its first slot.
-        Event::Unpropagated { slot, last } if slot.get().is_multiple_of(4) => Code::LeaderSlotSkipped.event(format!(
+        Event::Unpropagated { slot, last } if begins_window(*slot) => Code::LeaderSlotSkipped.event(format!(
             "skipped its leader slot {slot}: its block {last} has not propagated",
             slot = number(slot),
             last = number(last)

@@ -2,6 +2,9 @@
 //!
 //! A node that confirms nothing is either cut off, or part of a cluster that has halted. The stake that it hears from in
 //! gossip tells the two apart: the cluster has halted only if the rest is no quorum.
+//!
+//! The node is *isolated* if it hears from too little stake to blame the cluster. It reports that it is cut off only
+//! if it is not confirming blocks either.
 
 use crate::{cluster_slot::ClusterSlot, config::Config, replay::bank_forks::BankForks};
 use std::time::Duration;
@@ -65,8 +68,8 @@ impl Reach {
         Self { peer_stake: 0, ..self }
     }
 
-    /// Whether this node may be cut off. With staked peers, that takes a quorum among the stake that it does not hear.
-    /// Without any, it is isolated unless it is a quorum by itself.
+    /// A node that hears staked peers is isolated if the stake that it does not hear is a quorum. A node that hears
+    /// none is isolated unless it is a quorum by itself.
     fn is_isolated(self) -> bool {
         let quorum = self.consensus.quorum();
         if self.peer_stake == 0 {
@@ -95,7 +98,9 @@ pub(crate) struct Observation {
     pub(crate) distance_slots: u64,
     pub(crate) slot_time: Duration,
     pub(crate) is_replaying_ledger: bool,
+    /// Whether the peers have purged the blocks that this node needs next.
     pub(crate) is_stranded: bool,
+    /// Whether the node waits for enough of the stake to be online after a hard fork.
     pub(crate) awaits_supermajority: bool,
 }
 
@@ -160,7 +165,8 @@ impl ReadinessTracker {
             return Readiness::Starting;
         }
 
-        // Blocks and votes may still arrive while gossip does not. Confirming a backlog of old blocks does not show that.
+        // Blocks and votes may still arrive while gossip does not. The votes must be recent too, because a node that is
+        // cut off can still confirm a backlog of old blocks.
         let is_recent = |at: Option<Now>| at.is_some_and(|at| now.since(at) <= HEARD_WITHIN);
         let is_confirming = is_recent(self.confirmed_at) && is_recent(self.voted_at);
         if seen.reach.is_isolated() && !is_confirming {

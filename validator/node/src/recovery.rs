@@ -31,7 +31,7 @@ use sundog_types::{
 /// The most blocks that are replayed, since their banks stay in memory. A ledger further behind needs a full copy.
 const BLOCKS_MAX: usize = 8_192;
 
-/// Blocks above the highest root, oldest first.
+/// The slots and block ids of a fork above the highest root, oldest first.
 type Fork = Vec<(u64, Option<BlockId>)>;
 
 /// The tip of the heaviest fork, and the index of a node that has it. `None` if no node has a ledger.
@@ -41,6 +41,7 @@ type Fork = Vec<(u64, Option<BlockId>)>;
 pub fn heaviest_tip(nodes: &[StoppedNode]) -> Option<(usize, Slot)> {
     let newest = nodes.iter().max_by_key(|node| node.root)?;
     let root = newest.root?;
+    // The fork that ends at `tip` in a node's ledger, if it descends from the highest root.
     let fork_in = |node: &StoppedNode, tip: u64| {
         let mut fork = Fork::new();
         let mut slot = tip;

@@ -83,7 +83,7 @@ pub fn agree(stored: &HardForks, requested: &[Slot], root: Slot) -> Result<(Hard
     Ok((merged, first_new))
 }
 
-/// The hash by which a void tower file is recognised.
+/// The hash by which the ledger recognizes a *void* tower file: one whose votes a cluster restart has canceled.
 pub(super) fn fingerprint(tower: &[u8]) -> Hash {
     Hash::new_from_array(Sha256::digest(tower).into())
 }

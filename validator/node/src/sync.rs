@@ -24,8 +24,8 @@ use sundog_types::{
     shred::{Shred, Signed},
 };
 
-/// A node keeps up if its tip is no further than this behind what more than a third of the stake voted for: the 64
-/// slots at which a fetch begins, and another 64 by which a root lags behind.
+/// A node keeps up if its tip is at most this far behind the slot that more than a third of the stake voted for. That
+/// is the gap of 64 slots at which bulk sync begins, plus another 64 by which a root lags behind the votes.
 const KEEPS_UP_SLOTS: u64 = 128;
 
 /// How many refusals are logged: a peer can cause many, since a refused link costs it little. The metrics count them all.
@@ -96,7 +96,9 @@ pub(crate) struct CatchUp {
     pub(crate) progress: Option<Progress>,
     /// The lowest slot that any peer has, while this node needs an older one.
     pub(crate) stranded: Option<Slot>,
+    /// Limits the log lines about peers that we refuse.
     refused: RefusalLog,
+    /// Limits the log lines about peers that refuse us.
     refused_by: RefusalLog,
 }
 

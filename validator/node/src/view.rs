@@ -79,12 +79,14 @@ pub struct View {
     pub fork: Arc<Vec<Slot>>,
     /// The confirmed bank's slot and its ancestors above the finalized one, ascending.
     pub confirmed_fork: Vec<Slot>,
-    /// Whether the node may have confirmed a later block before it restarted.
+    /// Whether the node may have confirmed a later block than `confirmed` before it restarted. Its health is unknown
+    /// until it has confirmed that far again.
     pub is_reconfirming: bool,
     /// The highest slot, on any fork, in which this run has executed a transaction that is not a vote.
     pub last_busy_slot: Slot,
     /// The highest slot for which a shred or a vote has been seen.
     pub highest_seen: Slot,
+    /// The slot that the clock is in. It keeps counting while the chain is halted.
     pub clock_slot: Slot,
     /// The nodes in gossip, this one included.
     pub peers: Arc<Vec<Peer>>,
@@ -161,20 +163,20 @@ pub struct GossipNow {
 }
 
 impl View {
-    /// Whether one more transaction from RPC is accepted. `handed_in`: how many were submitted so far.
-    /// `last_valid_block_height`: the last height at which this one can land, if that is known.
+    /// Whether one more transaction from RPC is accepted. `submitted` is RPC's own count of submissions so far.
+    /// `last_valid_block_height` is the last height at which this one can land, if that is known.
     #[must_use]
-    pub fn takes(&self, handed_in: u64, last_valid_block_height: Option<u64>) -> bool {
+    pub fn takes(&self, submitted: u64, last_valid_block_height: Option<u64>) -> bool {
         let height = self.processed.block_height();
         let blocks_left = last_valid_block_height.map_or(VALID_BLOCKS, |last| last.saturating_sub(height));
-        self.backlog.takes(handed_in, blocks_left)
+        self.backlog.takes(submitted, blocks_left)
     }
 
     /// Whether a transaction that [`Self::takes`] refuses is accepted after all, because it pays enough to overtake the
     /// backlog.
     #[must_use]
-    pub fn bypasses_backlog(&self, handed_in: u64, packet: &[u8]) -> bool {
-        let waiting = self.backlog.waiting + handed_in.saturating_sub(self.backlog.submitted);
+    pub fn bypasses_backlog(&self, submitted: u64, packet: &[u8]) -> bool {
+        let waiting = self.backlog.waiting + submitted.saturating_sub(self.backlog.submitted);
         if waiting >= SUBMISSIONS_MAX as u64 {
             return false;
         }
@@ -425,8 +427,8 @@ pub(crate) struct Publisher {
     pub(crate) activity: Activity,
     pub(crate) last_busy_slot: Slot,
     pub(crate) readiness: ReadinessTracker,
-    /// Where the other validators were at the last observation of readiness. A block that has only just begun thereby
-    /// never counts as unreplayed, however many slots were skipped before it.
+    /// The slot that the other validators had reached at the last observation of readiness. It lags on purpose, so
+    /// that a block that has only just begun never counts as unreplayed, however many slots were skipped before it.
     pub(crate) others_reached: Slot,
     /// Whether the log says that this node is a hot spare.
     is_hot_spare: bool,

@@ -10,6 +10,9 @@
 //! | Repair peers agree on another bank hash. | no | [`DuplicateRepair::on_ancestor_hashes`] |
 //! | Bulk sync delivers another block. | no | [`DuplicateRepair::on_synced_block`] |
 //!
+//! The second kind is a *trace*: it follows the parent block ids down from a duplicate-confirmed block, until it
+//! reaches a slot in which our block has another id.
+//!
 //! Votes outrank peers, and newer votes outrank older ones. Nothing at or below the root is ever dumped. The caller
 //! owns the blocks, so it describes them through [`SlotStates`], and carries out each [`RepairAction`].
 
@@ -43,9 +46,11 @@ pub struct DuplicateRepair {
 #[derive(Clone, Debug, Default)]
 struct SlotRepair {
     in_progress: Option<PendingRepair>,
+    /// The latest trace that found our block in this slot to be wrong.
     traced: Option<Trace>,
     /// Block ids that no peer served in time.
     unavailable: Vec<Hash>,
+    /// When we last gave up waiting for a replacement.
     timed_out_at: Option<Now>,
     last_ancestor_request: Now,
     ancestor_requests: u32,
@@ -70,6 +75,7 @@ struct Trace {
 }
 
 impl SlotRepair {
+    /// Whether the `unavailable` block ids may be tried again.
     fn may_retry(&self, now: Now) -> bool {
         self.in_progress.is_none() && self.timed_out_at.is_some_and(|at| now.since(at) >= RETRY_DELAY)
     }
@@ -341,7 +347,7 @@ impl DuplicateRepair {
             .is_some_and(|repair| repair.unavailable.contains(&block_id))
     }
 
-    /// Starts the clock on replacing a block, which must be above the root.
+    /// Orders the replacement of a block above the root, and starts its [`REPAIR_TIMEOUT`].
     fn replace(&mut self, now: Now, slot: Slot, block_id: Option<Hash>, is_proven: bool) -> RepairAction {
         if let Some(repair) = self.slots.get_or_insert_with(slot, SlotRepair::default) {
             repair.in_progress = Some(PendingRepair {

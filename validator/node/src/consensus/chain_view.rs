@@ -13,8 +13,9 @@ use sundog_runtime::Bank;
 use sundog_turbine::Turbine;
 use sundog_types::{Hash, Now, Slot, alpenglow::BlockRef, schedule::Leaders};
 
-/// The last slots of the leader schedule, which leaders use sparingly (protocol/banks.md#the-reserve). They outlast the
-/// 256 slots of lockout that a validator can gather on a minority fork. With short epochs, they are the whole schedule.
+/// The *reserve* is this many slots at the end of the known leader schedule, which leaders use sparingly
+/// (protocol/banks.md#the-reserve). It outlasts the 256 slots of lockout that a validator can gather on a minority
+/// fork. With short epochs, it is the whole schedule.
 const RESERVE_SLOTS: u64 = 384;
 /// A longer schedule is of no use this far beyond the root, because nodes stop leading at their limit of unrooted blocks.
 const UNROOTED_SLOTS_MAX: u64 = (FROZEN_MAX - FROZEN_RESERVE) as u64;

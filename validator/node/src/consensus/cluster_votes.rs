@@ -70,7 +70,7 @@ pub(crate) struct ClusterVotes {
 }
 
 impl ClusterVotes {
-    /// Returns whether the vote is the account's latest.
+    /// Notes a vote for a block. Returns whether it is newer than every earlier vote of the account.
     pub(super) fn add(&mut self, account: Pubkey, slot: Slot) -> bool {
         self.hear(account, slot);
         let latest = self.latest.entry(account).or_default();
@@ -121,6 +121,7 @@ impl ClusterVotes {
             || self.reached_by(StakeThreshold::OverOneThird, chain.forks) >= Some(slot)
     }
 
+    /// Sets `first_voted` once enough stake was heard, and checks whether the gap to the cluster is still shrinking.
     pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &BankForks) {
         if self.first_voted.is_none() {
             let stakes = forks.root_bank().current_epoch_stakes();
@@ -136,6 +137,7 @@ impl ClusterVotes {
         self.catch_up = self.catch_up.next(self.gap(forks), now, timeout);
     }
 
+    /// Whether the node is behind. Unless it `may_give_up`, it stays behind even if the gap has stopped shrinking.
     pub(super) fn lag(&self, forks: &BankForks, may_give_up: bool) -> Lag {
         let gap = self.gap(forks);
         if may_give_up && self.catch_up == CatchUp::TimedOut {
@@ -147,7 +149,8 @@ impl ClusterVotes {
         }
     }
 
-    /// The gap starts at the highest frozen block, not at our tip: lockouts may keep us on a shorter fork.
+    /// How many slots the votes of over a third of the stake are ahead of us. The gap starts at the highest frozen
+    /// block, not at our tip, because lockouts may keep us on a shorter fork.
     fn gap(&self, forks: &BankForks) -> u64 {
         let voted = self.reached_by(StakeThreshold::OverOneThird, forks).unwrap_or_default();
         voted.get().saturating_sub(forks.highest().get())

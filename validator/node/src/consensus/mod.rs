@@ -77,6 +77,7 @@ impl Consensus {
         SlotClock::new(ClockAnchor { slot, at: now }, limit, slot_time)
     }
 
+    /// The block that consensus expects next, from which the slot clock decides whether to wait.
     pub(crate) fn expected(&self, chain: &ChainView<'_>) -> Expected<'_> {
         either!(self, protocol => protocol.expected(chain))
     }
@@ -162,7 +163,7 @@ impl Consensus {
         }
     }
 
-    /// Everything that keeps this node from voting or leading, one for each cause.
+    /// The obstacles that keep this node from voting or leading, at most one for each cause.
     ///
     /// The `timeline` numbers the slots in their text. The log keeps the ledger's slots, and passes the default.
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {

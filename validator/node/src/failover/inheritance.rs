@@ -3,6 +3,8 @@
 //! Lockouts apply to the vote account, but Agave's tower file is named after an identity, and signed by it. A validator
 //! that restarts with a new identity therefore takes over the file of the old one. Agave rebuilds the tower from the
 //! vote account instead, and forgets the votes that have not landed.
+//!
+//! A file is *void* if a cluster restart has canceled its votes. The ledger records the fingerprint of that file.
 
 use crate::{
     consensus::{alpenglow::start::History, tower::start},
@@ -77,7 +79,8 @@ impl TowerSuccessor<'_> {
         newest
     }
 
-    /// The file does not name its vote account, and a ledger directory may hold copies from other validators.
+    /// Whether `identity` has vote accounts, and ours is not among them. A tower file does not name its vote account,
+    /// and a ledger directory may hold copies from other validators.
     fn votes_for_another_account(&self, identity: &Pubkey, bank: &Bank) -> bool {
         let mut accounts = Vec::new();
         for account in bank.vote_accounts() {

@@ -2,6 +2,8 @@
 //!
 //! A node never changes its keys. Its driver retires it and boots a successor from the same ledger, so the tower and the
 //! led slots are restored by the code that restores them after a crash.
+//!
+//! The *previous holder* is the node that last ran with the new identity, usually on another machine.
 
 mod continuity;
 pub(crate) mod inheritance;
@@ -32,7 +34,9 @@ pub struct Candidate<'a> {
     pub tower: Option<&'a [u8]>,
     /// The last slot that the previous holder began, if it has left a record.
     pub last_led: Option<Slot>,
+    /// Whether to refuse if the tower file is missing, or lacks a known vote.
     pub require_tower: bool,
+    /// Under Alpenglow, whether to refuse if the identity has a known vote that is not in its vote history.
     pub require_vote_history: bool,
 }
 
@@ -110,12 +114,16 @@ impl Incumbent<'_> {
             .and_then(|account| self.last_vote(&account))
             .filter(|slot| Some(*slot) > saved);
         let has_lockouts = self.newest_bank().consensus().has_lockouts();
-        let is_required = new.require_tower || (new.require_vote_history && !has_lockouts);
-        match (saved, lost_vote) {
-            (None, _) if new.require_tower => return Err(Refusal::NoTower(new.identity)),
-            (None, Some(_)) if is_required => return Err(Refusal::NoVoteHistory(new.identity)),
-            (Some(saved), Some(voted)) if is_required => return Err(Refusal::Stale { saved, voted }),
-            _ => {}
+
+        if new.require_tower && saved.is_none() {
+            return Err(Refusal::NoTower(new.identity));
+        }
+        let requires_all_votes = new.require_tower || (new.require_vote_history && !has_lockouts);
+        if requires_all_votes && let Some(voted) = lost_vote {
+            return Err(match saved {
+                Some(saved) => Refusal::Stale { saved, voted },
+                None => Refusal::NoVoteHistory(new.identity),
+            });
         }
 
         let other_stake = stakes.total().saturating_sub(stakes.of_node(&new.identity));
@@ -241,7 +249,8 @@ impl Incumbent<'_> {
         landed.max(self.0.consensus.votes().latest.get(account).copied())
     }
 
-    /// Without a record, the previous holder is assumed to have been less than a leader window ahead of this node.
+    /// The last slot that the previous holder may have led. Without a record, it is assumed to have been less than a
+    /// leader window ahead of this node.
     fn led_through(self, recorded: Option<Slot>, last_saved: Option<Slot>) -> Slot {
         let node = self.0;
         let ours = node.producer.last_led().unwrap_or_default();
@@ -261,6 +270,7 @@ impl Incumbent<'_> {
         next_window_end.max(ours)
     }
 
+    /// The gossip peers for the successor to contact, the most recently seen first.
     fn peers(self) -> Vec<KnownPeer> {
         let mut peers: Vec<_> = self.0.cluster.peers.iter().collect();
         // Our former identities linger in gossip, at our address.

@@ -28,7 +28,8 @@ use sundog_types::{
 };
 use vote_check::VoteCheck;
 
-/// The most signatures, packet bytes, entry bytes and changed accounts in a short job. The votes of a few validators fit.
+// The most signatures, packet bytes, entry bytes and changed accounts for which `Job::is_short` holds. The votes of a
+// few validators fit.
 const SHORT_SIGNATURES: usize = 4;
 const SHORT_PACKET_BYTES: usize = 1_280;
 const SHORT_ENTRY_BYTES: usize = 8_192;

@@ -1,4 +1,7 @@
 //! Verifies and executes a segment of another leader's block, off the node's thread.
+//!
+//! A *segment* is the entry batches that have arrived since the last job for that block. The bank passes from one
+//! segment to the next, and the last one freezes it.
 
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
@@ -190,6 +193,7 @@ struct Segment<'a> {
 }
 
 impl Segment<'_> {
+    /// Verifies and executes one entry batch or block marker. `last` tells whether the slot ends with it.
     fn replay_batch(&mut self, batch: &[u8], last: bool) -> Result<(), String> {
         let is_marker = self
             .bank
@@ -237,7 +241,8 @@ impl Segment<'_> {
         self.commit(pending, wire)
     }
 
-    /// Executes transactions, unless one of them makes the block invalid.
+    /// Verifies, executes and commits transactions, unless one of them makes the block invalid. `wire` holds the bytes
+    /// of the same transactions, in the same order.
     fn commit(&mut self, mut pending: Vec<VersionedTransaction>, wire: &[WireTransaction<'_>]) -> Result<(), String> {
         if pending.is_empty() {
             return Ok(());

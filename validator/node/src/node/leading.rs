@@ -85,7 +85,7 @@ impl Node {
         self.announce_new_origin();
     }
 
-    /// Tells Gulf Stream that the clock has jumped, perhaps past our slots.
+    /// Tells Gulf Stream that the clock has a new anchor, and so may have jumped past our slots.
     fn announce_new_origin(&mut self) {
         self.announce_leaders(self.clock_slot(self.now));
         self.gulfstream(sundog_gulfstream::Input::ForwardLeftovers);

@@ -40,8 +40,9 @@ const COUNT_BYTES: usize = 8;
 const TICK_BYTES: usize = 48;
 /// The most FEC sets in a slot: its data shreds have 32,768 indexes (protocol/turbine.md#fec-sets).
 const SLOT_SETS_MAX: usize = MAX_SHREDS_PER_SLOT as usize / SHREDS_PER_KIND;
-/// Sets that [`Broadcast::has_room`] reserves because they may be only partly filled: the open batch's and the next
-/// entry's, each closed by time; one before an entry that does not fit; and the slot's last, split in two.
+/// The FEC sets that [`Broadcast::has_room`] reserves because they may be only partly filled. The open batch and the
+/// next entry's batch may each be closed by time, a batch is closed before an entry that does not fit, and the slot's
+/// last set may be split in two.
 const PADDED_SETS: usize = 6;
 /// The most batches, and the most sets, in flight: those of two slots, see [`Broadcast::is_behind`]. A batch makes
 /// at least one set.
@@ -91,7 +92,7 @@ pub(crate) struct Broadcast {
     flush_again_at: Option<Now>,
     /// The FEC sets that the closed batches of the newest block make.
     closed_sets: usize,
-    /// The tick from which the newest block's first batch waits only [`COALESCE`].
+    /// From this tick on, the newest block's first batch gets a deadline even if it holds only ticks and votes.
     first_batch_tick: u64,
     /// Whether the newest block's other batches wait until they are full, which saves their padding.
     fills_batches: bool,
@@ -134,10 +135,11 @@ impl Broadcast {
         self.closed_sets = 0;
         self.fills_batches = false;
 
-        // The next leader cannot begin before it has replayed a window's last FEC set, so little is left for that set.
+        // The next leader cannot begin before it has replayed a window's last FEC set. That block's first batch
+        // therefore closes late, and takes most of the ticks, so that little is left for the last set.
         let ends_window = block.slot.next().get().is_multiple_of(LEADER_WINDOW_SLOTS);
-        let is_late = ends_window && block.parent.next() == block.slot;
-        self.first_batch_tick = if is_late { ticks_per_slot * 5 / 8 } else { 0 };
+        let closes_late = ends_window && block.parent.next() == block.slot;
+        self.first_batch_tick = if closes_late { ticks_per_slot * 5 / 8 } else { 0 };
     }
 
     /// Makes the open block as small as its entries allow, although followers can then begin to replay them only later.
@@ -198,7 +200,8 @@ impl Broadcast {
             ticks,
             ..Batch::new(open.block, open.earlier_sets)
         };
-        // The header also reserves the sets of the footer and the final tick.
+        // The header is the first batch. It counts as three sets, to reserve one each for the footer and the final
+        // tick.
         open.earlier_sets += if open.earlier_sets == 0 { 3 } else { 1 };
         self.close(batch, false);
     }

@@ -83,7 +83,8 @@ impl EarlyEnd {
             return Some(view.now);
         }
 
-        // One more block is finalized, because a new program or lookup table can be used only from the next slot on.
+        // Empty blocks end early until the root has passed the awaited block, not just reached it, because a new
+        // program or lookup table can be used only from the next slot on.
         let (slot, frozen_at) = self.awaiting_finality?;
         if slot < view.forks.root() {
             return None;

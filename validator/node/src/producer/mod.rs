@@ -7,6 +7,9 @@
 //! ```
 //!
 //! Under Tower BFT the PoH recorder paces a block, and under Alpenglow a timer does. Each has a file of its own.
+//!
+//! A slot is *marked* once the ledger durably records that we may have led it. None of its shreds leaves before that,
+//! so a node that crashes never signs a second block for the slot.
 
 pub(crate) mod batch;
 mod batcher;
@@ -67,7 +70,7 @@ pub(crate) struct BlockProducer {
     led_before: Option<Slot>,
     /// Our slots up to here are durably marked as led, so their shreds may leave.
     marked: Option<Slot>,
-    /// The same, counting the write in flight.
+    /// Like `marked`, but it includes a mark that is still being written.
     marking: Option<Slot>,
     /// Slots whose block was dumped, so that replay must handle them even if we were the leader.
     disowned: BoundedMap<Slot, ()>,
@@ -335,7 +338,7 @@ impl BlockProducer {
         }
     }
 
-    /// The slot is over. The block takes a batch only if the scheduler still owes it one.
+    /// Takes a batch although the slot is over, if a queue that was waiting when the block began has had none.
     fn take_last_batch(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         let Some(block) = &mut self.block else { return };
         // No more ticks follow that a batch could wait for.

@@ -75,10 +75,12 @@ impl BlockProducer {
             return;
         }
         match self.recorder.request.take_if(|request| request.refusal.is_some()) {
+            // The recorder refused our batch, so we try to record it ahead of the last tick ourselves.
             Some(late) => match self.recorder.ticks.record_late(&late.mixin) {
                 Some(hash) => self.commit_batch(1, hash, view, pool, out),
                 None => self.cancel_batch(view, pool, out),
             },
+            // No batch is waiting for its entry.
             None if self.recorder.request.is_none() => self.end_after_last_batch(view, pool, out),
             // The recorder has not responded yet.
             None => {}

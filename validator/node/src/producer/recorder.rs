@@ -17,7 +17,7 @@ use sundog_poh::{RecorderConfig, RecorderInput, Refusal};
 use sundog_runtime::Bank;
 use sundog_types::{Hash, Slot, TickHeight, schedule::LEADER_WINDOW_SLOTS};
 
-/// One start of the recorder.
+/// The recorder's work from one start until it is stopped.
 struct Run {
     parent: Slot,
     /// Our latest block on this run. The ticks that no block holds yet follow it, or else `parent`.
@@ -62,6 +62,7 @@ impl Recorder {
         }
     }
 
+    /// Whether a block on `parent` can go on with the hash chain that the recorder is making.
     pub(crate) fn continuity(&self, parent: &Frozen) -> Continuity {
         let Some(run) = &self.run else {
             return Continuity::Broken;

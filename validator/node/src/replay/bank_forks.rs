@@ -31,7 +31,7 @@ const RECOUNT_MAX: usize = 128;
 
 pub(crate) enum Block {
     Replaying(Box<Replaying>),
-    /// Only the ledger has it. It is read back once its parent, in this slot, is frozen.
+    /// Only the ledger has the block. It is read back once its parent is frozen. The value is the parent's slot.
     Deferred(Slot),
     /// It can never become valid.
     Dead,
@@ -57,6 +57,7 @@ pub(super) struct Usage {
 }
 
 impl Usage {
+    /// Adds a block to its total, or subtracts it, as `change` does.
     fn count(&mut self, block: &Block, change: fn(&mut usize, usize)) {
         match block {
             Block::Frozen(_) => change(&mut self.frozen, 1),
@@ -76,13 +77,13 @@ pub struct BankForks {
 
 impl BankForks {
     pub(crate) fn new(root: Frozen) -> Self {
-        let mut slots = Self {
+        let mut forks = Self {
             root: root.bank.slot(),
             blocks: BTreeMap::new(),
             usage: Usage::default(),
         };
-        slots.set(slots.root, Block::Frozen(root));
-        slots
+        forks.set(forks.root, Block::Frozen(root));
+        forks
     }
 
     /// The root's slot.
@@ -140,10 +141,12 @@ impl BankForks {
         &self.get(self.highest()).expect("the root is frozen").bank
     }
 
+    /// The state of a slot, frozen or not. [`Self::get`] returns only frozen blocks.
     pub(crate) fn block(&self, slot: Slot) -> Option<&Block> {
         self.blocks.get(&slot)
     }
 
+    /// The blocks in later slots, ascending, in any state and on any fork.
     pub(crate) fn above(&self, slot: Slot) -> impl Iterator<Item = (Slot, &Block)> {
         self.blocks.range(slot.next()..).map(|(slot, block)| (*slot, block))
     }

@@ -84,6 +84,7 @@ impl DuplicateProofs {
         }
     }
 
+    /// The status of a slot, unless it is rooted, already has a valid proof, or does not fit into the table.
     fn unproven(&mut self, slot: Slot) -> Option<&mut Status> {
         if slot <= self.root {
             return None;

@@ -74,6 +74,7 @@ pub(crate) enum Input {
         slot: Slot,
         id: Hash,
     },
+    /// Prune the forks to this root.
     Root(Slot),
 }
 

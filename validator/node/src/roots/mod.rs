@@ -1,5 +1,10 @@
 //! Commitment: the confirmed, rooted and finalized slots. A block that is both rooted here and finalized by the cluster
 //! becomes the root of the forks, and from time to time the bank on disk.
+//!
+//! There are three roots, each at or below the previous one:
+//! - the root of this node's consensus, [`Roots::local`];
+//! - the root of the forks, which *moves* there once the cluster has finalized it and a [`Job::Root`] has run;
+//! - the bank on disk, which skips most of those moves. The slots in between are [`Roots::unwritten`].
 
 pub(crate) mod schedules;
 
@@ -228,6 +233,7 @@ impl Roots {
         out.run(Job::Root { bank, write });
     }
 
+    /// Ends a move of the root, and reports the transactions that landed and the slots that were skipped on the way.
     fn finish_move(&mut self, root: Slot, view: &RootsView<'_>, stages: &mut Stages, out: &mut Out) {
         self.moving = None;
         // A node that is catching up may root blocks without ever hearing that they were confirmed.

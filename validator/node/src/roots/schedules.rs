@@ -10,8 +10,8 @@ use sundog_types::{
     stakes::EpochStakes,
 };
 
-/// How many slots ahead Gulf Stream knows the leaders: it holds transactions for 20
-/// (protocol/gulfstream.md#leaders-ahead).
+/// How many slots ahead Gulf Stream knows the leaders. This must cover the 20 slots before our turn in which it holds
+/// transactions (protocol/gulfstream.md#leaders-ahead).
 const UPCOMING_SLOTS: u64 = 32;
 
 pub(crate) struct Schedules {

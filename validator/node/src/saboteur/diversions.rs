@@ -2,6 +2,8 @@
 //!
 //! This node may be a leader itself, which a provider's RPC node never is. So Gulf Stream is told to only forward a
 //! diverted transaction, and not to keep it for this node's own blocks.
+//!
+//! A [`Diversion`] order comes before the client's send that it applies to, and so *announces* that send.
 
 use crate::{Effect, Input, Notice};
 use bytes::Bytes;
@@ -28,6 +30,7 @@ struct Diverted {
     fate: Option<Fate>,
     /// Sends that were announced and have not reached the node yet.
     announced: u32,
+    /// The delayed copies, each with the leader that it was for and that leader's address.
     delayed: Vec<(Pubkey, SocketAddr, Bytes)>,
     /// The delayed submission of a bundle that starts with this transaction.
     bundle: Option<Input>,
@@ -76,7 +79,7 @@ impl Diversions {
                     });
                 }
                 self.due_bundles.extend(entry.bundle.take());
-                // The loss of a later send goes on.
+                // Only a delay ends here. If a later send was ordered to be lost, that order still applies.
                 entry.fate.take_if(|fate| *fate == Fate::Delayed);
             }
             DiversionStep::Cancel => {

@@ -44,10 +44,14 @@ pub(super) struct Flooder {
     shred: Bytes,
 }
 
+/// One flood, and how far it has come.
 struct Stream {
     with: Flood,
+    /// Packets per second.
     rate: u64,
+    /// The compute unit price of its transactions.
     price: u32,
+    /// How many bursts have been sent.
     bursts: u64,
 }
 
@@ -172,6 +176,7 @@ impl Forger<'_> {
         })
     }
 
+    /// The packet with this `number` for one peer, in a flood of anything but transactions.
     fn packet(&self, with: Flood, peer: &Peer, number: u64) -> Option<Effect> {
         let config = self.node.config;
         let slot = self.bank.slot();
@@ -283,6 +288,7 @@ impl Forger<'_> {
         })
     }
 
+    /// A gossip push message with one value, signed by `signer`.
     fn push(&self, peer: &Peer, mut data: CrdsData, signer: &dyn Sign) -> Option<Effect> {
         data.restamp(signer.identity(), self.now.unix_ms);
         let message = Protocol::PushMessage(self.node.config.identity, vec![CrdsValue::sign(data, signer)]);

@@ -216,6 +216,7 @@ impl Saboteur {
         }
     }
 
+    /// Changes a batch of our block before it is shredded, and sends the same batch of any duplicate block.
     fn tamper_with_block(
         &mut self,
         node: &NodeView<'_>,
@@ -270,6 +271,7 @@ impl Saboteur {
         }
     }
 
+    /// Chooses how to tamper with the block that `batch` begins, by the first fault that concerns blocks.
     fn begin_tampering(&mut self, node: &NodeView<'_>, batch: &ShredJob) -> Option<BlockTampering> {
         self.node_faults.faults.iter().find_map(|fault| match fault {
             Fault::Spoil { how } => Some(BlockTampering::begin(node.forks, batch, Some(*how))),

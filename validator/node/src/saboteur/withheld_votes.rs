@@ -17,14 +17,14 @@ impl WithheldVotes {
     /// Takes the signing jobs out of the effects from index `from` on. Once the fault has ended, it adds them all back,
     /// because the cluster may be waiting for those votes.
     pub(super) fn apply(&mut self, from: usize, out: &mut Effects<Effect>) {
-        let mut kept = 0;
+        let mut kept_max = 0;
         if self.is_on {
             let is_signing = |effect: &mut Effect| matches!(effect, Effect::Run(Job::SignVote { .. }));
             self.signing_jobs.extend(out.extract_if(from.., is_signing));
-            kept = WITHHELD_MAX;
+            kept_max = WITHHELD_MAX;
         }
 
-        let released = self.signing_jobs.len().saturating_sub(kept);
+        let released = self.signing_jobs.len().saturating_sub(kept_max);
         out.extend(self.signing_jobs.drain(..released));
     }
 }

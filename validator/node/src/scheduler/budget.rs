@@ -15,9 +15,11 @@ const WORST_TIME_MAX: Duration = Duration::from_millis(400);
 /// Decides how many of a queue's transactions go into one batch.
 pub(crate) struct Budget<'a> {
     model: &'a TimeModel,
-    /// The most that the first item may take, and the most that several may take together.
+    /// The most time that the first item may take. An item is a transaction, or a whole bundle.
     first_max: Duration,
+    /// The most time that several items may take together.
     total_max: Duration,
+    /// The time of the items so far. `None` until the first is admitted.
     taken: Option<Estimate>,
 }
 

@@ -14,6 +14,8 @@
 //! laptop may be a hundred times slower, and a transaction may request a hundred times what it uses. So this scheduler
 //! plans in time, and learns that time from the batches that it has run.
 //!
+//! The *followers* are the other validators, which must replay our blocks before they can vote.
+//!
 //! The caller owns the queues and their order. It offers each queue's transactions to a [`Budget`], best first, and stops
 //! at the first that is refused. It must keep the block open until the batch is recorded, however long that takes.
 //!
@@ -71,8 +73,10 @@ pub(crate) struct SlotPlan {
 /// The turns that have been taken in one block.
 #[derive(Default)]
 struct Turns {
-    /// By queue: whether it gets a batch even if the time is up.
+    /// Indexed by [`Queue`]. A queue is owed a batch if it was waiting when the block began, and has had none yet. It
+    /// gets that batch even if the time is up. Votes always start out as owed.
     is_owed: [bool; 3],
+    /// Whether the last batch was votes.
     follows_votes: bool,
     /// Whether the last batch other than votes was a bundle.
     follows_bundle: bool,

@@ -31,8 +31,9 @@ impl Default for ReplayDebt {
 
 impl ReplayDebt {
     pub(crate) fn add(&mut self, now: Now, slot: Slot, took: Duration) {
-        if let Some(block) = self.blocks.get_or_insert_with(slot, Default::default) {
-            *block = (block.0 + took, now);
+        if let Some((total, finished)) = self.blocks.get_or_insert_with(slot, Default::default) {
+            *total += took;
+            *finished = now;
         }
     }
 

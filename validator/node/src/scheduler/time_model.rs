@@ -2,6 +2,9 @@
 //!
 //! A transaction's time is the units that it will use, times the time of a unit. Both depend on its programs: most
 //! transactions request far more than they use, and a unit of signature recovery takes longer than one of arithmetic.
+//!
+//! The model therefore keeps a [`Profile`] for each *kind* of transaction, which [`Work::of`] derives from its
+//! programs.
 
 use solana_message::VersionedMessage;
 use std::time::Duration;
@@ -24,8 +27,9 @@ pub(crate) struct Work {
 }
 
 impl Work {
-    /// The kind stands for the programs, the first byte of each instruction, and the magnitude of the request. A sender
-    /// can make kinds collide, but gains only a wrong estimate, which a program's own branches can cause as well.
+    /// The kind is a hash of the programs, the first byte of each instruction, and the magnitude of the request. A
+    /// sender can make kinds collide, but gains only a wrong estimate, which a program's own branches can cause as
+    /// well.
     #[must_use]
     pub(crate) fn of(message: &VersionedMessage, requested_units: u64) -> Self {
         let mix = |kind: u64, word: u64| (kind.rotate_left(5) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -58,8 +62,10 @@ pub(crate) struct Estimate {
     pub(crate) worst: Duration,
 }
 
+/// What has been learned about one kind.
 #[derive(Clone, Copy)]
 struct Profile {
+    /// The cost units that a transaction is expected to use.
     used_units: u64,
     /// The time of one unit, in picoseconds.
     unit_ps: u64,
@@ -114,16 +120,17 @@ impl TimeModel {
             let before = self.profile(kind, used_units);
             let measured_ps = u128::from(before.unit_ps) * took.as_nanos() / predicted.as_nanos().max(1);
             let after = Profile {
-                used_units: follow(before.used_units, used_units.into()),
-                unit_ps: follow(before.unit_ps, measured_ps),
+                used_units: update_estimate(before.used_units, used_units.into()),
+                unit_ps: update_estimate(before.unit_ps, measured_ps),
             };
             self.kinds.note(now, kind, after);
         }
 
         let units: u64 = batch.iter().map(|(_, used)| used + OVERHEAD_UNITS).sum();
-        self.machine_unit_ps = follow(self.machine_unit_ps, took.as_nanos() * 1_000 / u128::from(units));
+        self.machine_unit_ps = update_estimate(self.machine_unit_ps, took.as_nanos() * 1_000 / u128::from(units));
     }
 
+    /// The profile of a kind. An unknown kind is assumed to use `default_units`.
     fn profile(&self, kind: u64, default_units: u64) -> Profile {
         match self.kinds.get(&kind) {
             Some((_, profile)) => *profile,
@@ -135,9 +142,11 @@ impl TimeModel {
     }
 }
 
+/// Updates an estimate with a measurement.
+///
 /// An estimate rises at once, because a batch that is too long delays the whole cluster. It falls to the geometric mean,
 /// which forgets even a huge outlier, such as the compilation of a program, within a few batches.
-fn follow(estimate: u64, measured: u128) -> u64 {
+fn update_estimate(estimate: u64, measured: u128) -> u64 {
     let measured = u64::try_from(measured).unwrap_or(u64::MAX).max(1);
     measured.max((u128::from(estimate) * u128::from(measured)).isqrt() as u64)
 }

@@ -3,6 +3,9 @@
 //! Every leader gets the same extra time, whatever it sends. That time is set by the lateness that over a third of the
 //! stake has shown, so a smaller group cannot raise it. Silence is not lateness, so stake that stays offline or cut off
 //! does not raise it either.
+//!
+//! A leader's *lateness* is how much longer than a slot its blocks take, apart from their time in transit. The extra
+//! time for each window is the *allowance*.
 
 use std::{cmp::Reverse, time::Duration};
 use sundog_types::{

@@ -89,7 +89,8 @@ impl SlotClock {
         }
     }
 
-    /// The slot that the clock would be in without its limit and the reserve. RPC clients measure a halt against it.
+    /// The slot that the clock would be in if it had no limit, and had not waited for [`Reason::Reserve`]. RPC clients
+    /// measure a halt against it.
     pub(crate) fn elapsed_slot(&self, now: Now, leaders: &Leaders) -> Slot {
         if self.limit.is_some() {
             return self.anchor.slot_at(now, self.slot_time());
@@ -129,7 +130,8 @@ impl SlotClock {
         !self.overload.is_on()
     }
 
-    /// Starts at the slot after `parent`. That slot begins now, unless it follows our own block, which keeps the rhythm.
+    /// Starts at the slot after `parent`. That slot begins now, unless the recorder has just produced `parent`. Then it
+    /// begins on schedule, or sooner if the recorder is out of step or the policy discards the time that was saved.
     pub(crate) fn start_after(&mut self, parent: &Bank, is_ours: bool, continuity: Continuity, view: &ClockView<'_>) {
         let scheduled = self.slot_end(parent.slot()).unwrap_or(view.now);
         let at = match continuity {
@@ -236,6 +238,7 @@ impl SlotClock {
         })
     }
 
+    /// Records any stall, and returns how long the clock has waited for an overdue block besides.
     fn wait_for_slow_block(
         &mut self,
         passed: Elapsed,
@@ -275,6 +278,7 @@ impl SlotClock {
     }
 }
 
+/// Sets the clock back to the start of our slot, while the PoH recorder is still making the ticks before it.
 fn wait_for_hashes(expected: &Expected<'_>, now: Now) -> Option<Wait> {
     Some(Wait {
         reason: Reason::Hashing,

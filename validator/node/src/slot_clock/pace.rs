@@ -6,7 +6,7 @@ use sundog_reports::telemetry::{Cause, Hold};
 use sundog_runtime::Bank;
 use sundog_types::Slot;
 
-/// The recorder normally makes late ticks at least twenty times as fast as they fall due, and gets twice that time.
+/// The recorder normally hashes a slot's ticks in at most a twentieth of a slot. Its head start allows twice that time.
 const USUAL_SPEEDUP: u32 = 20;
 /// An earlier start covers at most this many missing slots.
 const MISSING_SLOTS_MAX: u32 = 1_000;

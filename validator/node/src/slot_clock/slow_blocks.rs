@@ -44,7 +44,7 @@ pub(super) struct Deadlines<'a> {
     pub(super) tip: Slot,
     /// The first slot after it that can still get a block.
     pub(super) open: Slot,
-    /// The last slot that the clock has reached the end of, if that is beyond `open`.
+    /// The last slot whose end the clock has reached. If the protocol has its own timeouts, this is `open`.
     pub(super) last_due: Slot,
     pub(super) slot_time: Duration,
     /// When a slot's block is due, unless that no longer matters.
@@ -78,7 +78,7 @@ pub(super) struct SlowBlocks {
     /// Until when a slower node may still be replaying the batches that we have finished, or be stalled as we were.
     others_busy_until: Now,
     late_leaders: LateLeaders,
-    /// How long we have waited for the leader of each slot. A window's budget is spent by the sum over its slots.
+    /// How long we have waited for the leader of each slot. The sum over a window's slots counts against its budget.
     spent: BoundedMap<Slot, Duration>,
     last_awaited: Slot,
     /// The part of the wait for `last_awaited` that has not been applied to the clock yet.
@@ -185,6 +185,7 @@ impl SlowBlocks {
         wait
     }
 
+    /// The block that the clock should wait for once it is overdue, if there is one.
     fn awaited(&self, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<WritePurpose> {
         if let Some(slot) = view.producing {
             return Some(WritePurpose::OwnWork(slot));

@@ -24,7 +24,7 @@ pub(crate) struct Expected<'a> {
     pub(crate) open: Slot,
     /// The protocol's own timeouts. Without them, a block is due when its slot ends.
     pub(crate) timeouts: Option<&'a dyn Timeouts>,
-    /// Whether the block is overdue, and no leader builds it so that the leader schedule lasts.
+    /// Whether the block is overdue because leaders are holding back, to keep the leader schedule from running out.
     pub(crate) is_saving_slots: bool,
     /// When our slot was due, if it waits only for the PoH recorder.
     pub(crate) awaits_hashes_since: Option<Now>,

@@ -73,7 +73,7 @@ pub(crate) struct RetainedBlocks {
     /// The totals of `blocks`.
     shreds: u64,
     bytes: u64,
-    /// The oldest root that this node serves.
+    /// The oldest root whose state this node serves to joining nodes. They need the blocks after it too.
     served: Option<Slot>,
     /// The limit that last moved `from`.
     reached: Option<Limit>,
@@ -145,8 +145,8 @@ impl RetainedBlocks {
         Ok(BlockSize { slot, shreds, bytes })
     }
 
-    /// Counts the blocks up to a new root, and releases the oldest ones that exceed a limit. Shreds that are not
-    /// written yet are not counted.
+    /// Counts the blocks up to a new root, and stops retaining the oldest ones if a limit is exceeded. Shreds that are
+    /// not written yet are not counted.
     pub(crate) fn root(&mut self, chain: &[Slot], ledger: &Ledger) -> Result<(), LedgerError> {
         let Some(root) = chain.last() else { return Ok(()) };
         if self.bounds.limits_size() {

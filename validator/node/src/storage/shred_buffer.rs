@@ -11,8 +11,8 @@ use sundog_types::{
     shred::{Kind, SHREDS_PER_KIND, Shred, Signed},
 };
 
-/// How long the first shred of a set waits for the rest, which in a large cluster comes from dozens of roots. Repair is
-/// served from the ledger, so this must be shorter than the time until others ask for a shred.
+/// How long the first shred of a set waits for the rest, which in a large cluster comes through dozens of Turbine
+/// trees. Repair is served from the ledger, so this must be shorter than the time until others ask for a shred.
 const FLUSH_DELAY: Duration = Duration::from_millis(150);
 /// The most shreds that wait: 10 MB, some hundred milliseconds of the busiest leader. Beyond that, the whole buffer
 /// is flushed.

@@ -43,6 +43,7 @@ struct Received {
     block: Option<BlockRef>,
 }
 
+/// Which versions of each slot this node has, and which it is looking for.
 pub(crate) struct BlockFetcher {
     received: BoundedMap<Slot, Received>,
     /// Other versions in the ledger, with their parents.
@@ -51,11 +52,11 @@ pub(crate) struct BlockFetcher {
     finalized: BoundedMap<BlockRef, ()>,
     /// The blocks that Votor has asked for.
     wanted: BoundedMap<BlockRef, ()>,
-    /// The block at which the last walk ended, and since when.
+    /// The block whose data the last [`Self::walk_down`] lacked, and since when it has been missing.
     missing: Option<(BlockRef, Now)>,
-    /// A certified block that is dead here.
+    /// The slot of a certified block that is dead here.
     pub(super) invalid: Option<Slot>,
-    /// The lowest block above the root whose footer disagrees with replay on the bank hash.
+    /// The lowest slot above the root whose footer disagrees with replay on the bank hash.
     pub(super) mismatch: Option<Slot>,
     /// What ordinary repair was last asked for.
     repairing: BTreeSet<Slot>,
@@ -257,6 +258,7 @@ impl BlockFetcher {
         true
     }
 
+    /// Whether exactly this block is the version that Turbine has assembled, with all its shreds.
     fn is_received(&self, block: BlockRef) -> bool {
         self.received
             .get(&block.slot)
@@ -281,7 +283,9 @@ impl BlockFetcher {
         let first = window_of(votor.current()).start;
         let mut ready = votor.ready_parents(first).filter(|parent| parent.slot > chain.root);
         match self.received.get(&first) {
+            // The window's first block is arriving, so we need the parent that it names.
             Some(block) => ready.find(|parent| *parent == block.parent),
+            // Until then, any one ready parent will do.
             None if votor.ready_parents(first).any(|parent| chain.is_frozen(parent)) => None,
             None => ready.next(),
         }

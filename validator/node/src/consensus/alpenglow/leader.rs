@@ -21,6 +21,7 @@ const USER_AGENT: &str = concat!("sundog/", env!("CARGO_PKG_VERSION"));
 #[derive(Clone, Copy)]
 struct Window {
     first: Slot,
+    /// When the window began.
     since: Now,
     /// How long before the end of its slot each block ends.
     handover: Duration,
@@ -73,6 +74,7 @@ impl Leader {
             Some((parent, frozen_at)) if parent.next() == window.slot => window.at.since(frozen_at),
             _ => Duration::ZERO,
         };
+        // With slots under 200 ms, the minimum shrinks in proportion.
         let shortest = HANDOVER_MIN.min(clock.slot_time() * 7 / 25);
         let longest = clock.slot_time() / 2;
 

@@ -1,4 +1,6 @@
 //! Alpenglow in the node: connects [`sundog_votor`] to blocks and peers.
+//!
+//! A validator's *rank* is its index among the stakes of an epoch. Only a node with a rank votes.
 
 mod block_fetcher;
 pub(crate) mod input;
@@ -39,10 +41,11 @@ use transport::{DropReason, Transport, nearest_ranks};
 
 /// After a whole cluster has restarted, the window that was open is skipped this soon. Its leader may not lead it again.
 const RESUME_TIMEOUT: Duration = Duration::from_millis(50);
-/// Offline leaders seldom account for this many slots in a row. Beyond them, the [`backoff`] doubles every two windows,
-/// up to about seven minutes.
+/// The [`backoff`] begins after this many slots without finality. Offline leaders seldom account for so many in a row.
 const BACKOFF_AFTER_SLOTS: u64 = 24;
+/// The backoff then doubles every two windows.
 const BACKOFF_DOUBLING_SLOTS: u64 = 8;
+/// This caps the backoff at about seven minutes.
 const BACKOFF_DOUBLINGS_MAX: u64 = 10;
 
 pub(crate) struct Alpenglow {
@@ -79,6 +82,7 @@ impl Alpenglow {
         Ok((this, last_vote))
     }
 
+    /// Handles an input that both consensus protocols take.
     pub(super) fn handle_common(&mut self, input: ports::Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
         use ports::Input;
         let now = chain.now;
@@ -119,6 +123,7 @@ impl Alpenglow {
         }
     }
 
+    /// Handles an input that only Alpenglow takes.
     pub(crate) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
         let now = chain.now;
         match input {
@@ -156,11 +161,13 @@ impl Alpenglow {
     /// Does what depends on the whole outcome of an input: starts or pauses voting, and requests blocks and checks.
     pub(super) fn end_input(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         match self.startup.update(&self.votor, chain) {
+            // The node has become ready to vote.
             Some(true) => {
                 self.check_history(chain.forks.newest_bank(), chain, out);
                 out.push(Effect::RestartClock);
                 self.feed(VotorInput::Start, chain, out);
             }
+            // It is no longer ready.
             Some(false) => self.feed(VotorInput::Pause, chain, out),
             None => {}
         }
@@ -186,7 +193,7 @@ impl Alpenglow {
         self.leader.next_block(&self.votor, chain).map(LeaderStep::Begin)
     }
 
-    /// No later window can begin before certificates say so.
+    /// The slot at which the clock must stop. No later window can begin before certificates say so.
     pub(super) fn clock_limit(&self) -> Slot {
         window_of(self.votor.current()).end
     }
@@ -352,8 +359,8 @@ impl Alpenglow {
         self.blocks.root_newest_finalized(chain, out);
     }
 
-    /// A node that catches up can vote for, or replay, a block of a window that the cluster skipped long ago. That must
-    /// not move `processed` backward.
+    /// Moves the tip only forward. A node that catches up can vote for, or replay, a block of a window that the cluster
+    /// skipped long ago, and that must not move `processed` backward.
     fn move_tip(&mut self, slot: Slot, chain: &ChainView<'_>) {
         if slot > self.tip(chain) {
             self.tip = slot;

@@ -2,6 +2,8 @@
 //!
 //! A vote does not carry its rank, which follows from the sender's identity. Ranks are fixed an epoch ahead, so a
 //! validator that changes its identity would be silent until then. If the cluster needs its stake, that epoch never comes.
+//!
+//! Its rank therefore also accepts a *successor*: the identity that its vote account names in a replayed block.
 
 use super::Alpenglow;
 use crate::consensus::{chain_view::ChainView, ports::Out};

@@ -1,4 +1,6 @@
 //! Votes and certificates between this node and its peers (protocol/alpenglow.md#transport).
+//!
+//! A validator's *rank* is its index among the stakes of an epoch. Peers without one are *followers*: they do not vote.
 
 use crate::{
     consensus::{chain_view::ChainView, ports::Out},
@@ -16,7 +18,8 @@ use sundog_votor::{Input, Refusal, Votor};
 /// The most messages of one peer that wait for verification. Further ones are dropped, and arrive again
 /// when the peer repeats them.
 const WAITING_PER_PEER_MAX: usize = 64;
-/// How many more senders than validators there may be. Further ones are refused until the list of peers changes.
+/// How many senders without a rank are tracked beyond the number of validators. Further ones are refused until
+/// the list of peers changes.
 const UNRANKED_MAX: usize = 4;
 /// A peer that sends an invalid signature is ignored for this long, as in Agave.
 const BAN_DURATION: Duration = Duration::from_secs(10);
@@ -108,7 +111,8 @@ impl Transport {
         Ok(message)
     }
 
-    /// Whether to verify a certificate from a peer without a rank, as the temporary node of a key rotation must.
+    /// Whether to verify a certificate from a peer without a rank. Only the *temporary node* of a key rotation does so:
+    /// it runs a validator's old identity, without a vote account.
     ///
     /// That node learns the new identity from a block. If there is no other validator, only the new identity can tell it
     /// of that block. A certificate proves itself, whoever sends it.

@@ -30,8 +30,8 @@ pub(crate) struct Leader {
     plan: Option<Plan>,
     /// Set if a new plan is needed, from this slot on.
     plan_from: Option<Slot>,
-    /// Whether to compare the plan with the time. Other inputs do not begin a slot: after a stall, the previous leader's
-    /// block may be among those that are still queued.
+    /// Whether the next poll compares the plan with the time. A timeout or a new plan sets this. Other inputs do not
+    /// begin a slot, because after a stall the previous leader's block may be among the inputs that are still queued.
     is_awake: bool,
     /// The block that the whole cluster has restarted from, if we lead first. Cleared when our slot is due.
     resumed_from: Option<Slot>,
@@ -135,7 +135,8 @@ impl Leader {
         );
     }
 
-    /// `is_saving_slots` tells whether the reserve keeps this node from leading.
+    /// The next step toward our block, if one is due. `is_saving_slots` tells whether we must not build on a given
+    /// parent for now, because the leader schedule is about to run out.
     pub(super) fn poll(&mut self, chain: &ChainView<'_>, is_saving_slots: impl FnOnce(Slot) -> bool) -> Option<Next> {
         if chain.producer.is_busy() {
             return None;
@@ -203,6 +204,7 @@ impl Leader {
         }
     }
 
+    /// Moves the plan to its next stage once the time for that has come.
     fn follow_plan(&mut self, chain: &ChainView<'_>) -> Option<Next> {
         let plan = self.plan.as_mut()?;
         let (deadline, next_stage) = match plan.stage {

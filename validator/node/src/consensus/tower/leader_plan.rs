@@ -1,4 +1,6 @@
 //! Finds our next leader slot on the slot clock, and when it begins.
+//!
+//! If no block arrives for a long time, the clock starts over at the slot after the parent. Each such pass is a *lap*.
 
 use super::leader_rules::grace_half_slots;
 use crate::{consensus::chain_view::ChainView, slot_clock::lap::ClockAnchor};
@@ -65,6 +67,7 @@ impl Plan {
         self.start = self.start.after(delay);
     }
 
+    /// Our first slot at or after `from`, unless the lap ends before it.
     fn in_lap(lap: ClockAnchor, from: Slot, parent: Parent, chain: &ChainView<'_>) -> Option<Self> {
         let slot_time = chain.clock.slot_time();
         let last_led = chain.producer.last_led().unwrap_or_default();
@@ -84,19 +87,19 @@ impl Plan {
         }
         let slot = next_free_slot(not_before, chain)?;
 
-        let missing = |slot: Slot| u32::try_from(slot.get().saturating_sub(lap.slot.get())).unwrap_or(u32::MAX);
-        if missing(slot) >= lap.slots_per_lap(chain.leaders) {
+        let slots_into_lap = |slot: Slot| u32::try_from(slot.get().saturating_sub(lap.slot.get())).unwrap_or(u32::MAX);
+        if slots_into_lap(slot) >= lap.slots_per_lap(chain.leaders) {
             return None;
         }
 
-        let begins = |slot| lap.at.after(slot_time.saturating_mul(missing(slot)));
-        let grace_ends = begins(first).after(slot_time * halves / 2);
-        let head_start = chain.clock.timing().head_start(missing(slot));
+        let start_of = |slot| lap.at.after(slot_time.saturating_mul(slots_into_lap(slot)));
+        let grace_ends = start_of(first).after(slot_time * halves / 2);
+        let head_start = chain.clock.timing().head_start(slots_into_lap(slot));
         Some(Self {
             slot,
             lap: lap.at,
-            prepare: lap.at.after(begins(slot).since(lap.at).saturating_sub(head_start)),
-            start: begins(slot).max(grace_ends),
+            prepare: lap.at.after(start_of(slot).since(lap.at).saturating_sub(head_start)),
+            start: start_of(slot).max(grace_ends),
             stage: Stage::Planned,
         })
     }

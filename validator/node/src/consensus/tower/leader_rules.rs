@@ -49,7 +49,8 @@ pub(super) struct FirstVote {
     pub(super) cast: Option<Slot>,
     /// The newest slot that was on disk at the start.
     stored: Slot,
-    /// The slot that more than two thirds of the stake vote for, without this node, and when it last moved.
+    /// The highest slot that more than two thirds of the stake, not counting ours, have voted for, and when it last
+    /// rose.
     others: Option<(Slot, Now)>,
 }
 
@@ -73,7 +74,7 @@ impl FirstVote {
         }
     }
 
-    /// The vote to look for in the bank of `slot`, or a newer one, if the node still waits for one to land.
+    /// Our first vote, if we should look for it in the bank of `slot`. A newer vote of ours counts too.
     pub(super) fn awaited_vote(&self, slot: Slot) -> Option<Slot> {
         if self.landed || slot <= self.stored {
             return None;

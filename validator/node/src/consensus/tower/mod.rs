@@ -1,4 +1,7 @@
 //! Tower BFT in the node: connects [`sundog_tower`] to blocks, gossip and the leaders.
+//!
+//! The *reserve* is the end of the known leader schedule. There a leader *saves slots*: it stops producing while too
+//! little stake has its fork, so that the schedule lasts until the cluster has recovered. See `reserve.rs`.
 
 pub(crate) mod dump;
 mod duplicate_blocks;
@@ -74,6 +77,7 @@ impl TowerBft {
         Ok((this, restored.last_vote))
     }
 
+    /// Handles an input that both consensus protocols take.
     pub(super) fn handle_common(&mut self, input: ports::Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
         use ports::Input;
         match input {
@@ -101,6 +105,7 @@ impl TowerBft {
         }
     }
 
+    /// Handles an input that only Tower BFT takes.
     pub(crate) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
         match input {
             Input::ClusterOnline => self.leader.build_on(chain.forks.root()),
@@ -210,6 +215,8 @@ impl TowerBft {
         self.leader.tip(chain)
     }
 
+    /// The block that RPC calls `processed`: the tower's choice, or our last vote if that choice does not include it.
+    ///
     /// The tip stays where it is while we lead, but our votes move on and may confirm a later block. A client that sees
     /// that confirmation must find the block at `processed` too, as it does in Agave.
     pub(super) fn processed(&self, chain: &ChainView<'_>) -> Slot {
@@ -292,6 +299,7 @@ impl TowerBft {
         }
     }
 
+    /// Sends a vote that the tower has saved, unless it is far behind the cluster's. Returns its transaction.
     fn cast(
         &mut self,
         vote: VoteOnWire,

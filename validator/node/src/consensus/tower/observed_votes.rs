@@ -30,7 +30,8 @@ const TOWER_SLOTS_MAX: usize = 32;
 #[derive(Default)]
 pub(crate) struct ObservedVotes {
     pub(crate) cluster: ClusterVotes,
-    /// The tower of each latest vote whose last slot had no known leader. It shows the way to that slot.
+    /// The tower of each validator whose latest vote is *distant*: beyond the leader schedule that we know. Its older
+    /// slots tell repair where to start.
     distant_towers: BTreeMap<Pubkey, Vec<Slot>>,
 }
 
@@ -51,7 +52,8 @@ impl ObservedVotes {
         } = parsed;
         let slot = Slot::new(parsed.last_slot);
 
-        // This comes first: the vote may confirm a block, and RPC clients compare the two.
+        // Record the vote before the tower counts it. It may confirm a block, and RPC compares the confirmed slot with
+        // the cluster's votes.
         if self.cluster.add(vote_account, slot) {
             if slot >= chain.leaders.known_end() {
                 let tower = voted

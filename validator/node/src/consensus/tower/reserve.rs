@@ -2,6 +2,8 @@
 //!
 //! The sides of a partition each build a fork, and need slots afterward to outlast their lockouts. With short epochs,
 //! there would be none left. So near the end of the schedule, a leader stays within a few blocks of a supermajority.
+//!
+//! Those last slots of the schedule are the *reserve*.
 
 use crate::consensus::{chain_view::ChainView, cluster_votes::ClusterVotes};
 use sundog_tower::Lockout;
@@ -42,6 +44,7 @@ impl Reserve {
 
     /// Whether no block may be built on `tip` until more of the cluster has caught up.
     pub(super) fn should_wait(&self, tip: Slot, votes: &ClusterVotes, chain: &ChainView<'_>) -> bool {
+        // There is no need to wait until the fork has `UNSEEN_BLOCKS_MAX` unconfirmed blocks in the reserve.
         let fork = std::iter::successors(chain.forks.get(tip), |block| chain.forks.get(block.bank.parent_slot()));
         let is_unconfirmed_in_reserve =
             |slot: Slot| slot > chain.confirmed.max(chain.root) && chain.depth_in_reserve(slot).is_some();
@@ -51,6 +54,7 @@ impl Reserve {
         };
 
         let stakes = oldest.bank.current_epoch_stakes();
+        // The last vote and the stake of each validator that has come as far as the oldest of those blocks.
         let mut caught_up = Vec::new();
         for (account, voter) in &stakes.by_vote_account {
             let voted = votes.latest.get(account);

@@ -68,8 +68,9 @@ impl VoteObserver {
             let known = |key| Some((key, choice.get(&key)?));
             std::iter::successors(known(block), move |(_, status)| known(status.parent?))
         };
-        let left = before.filter(|before| before.0 > choice.root().0 && ancestry(block).all(|(key, _)| key != *before));
-        let old_fork: Vec<_> = left
+        let left_vote =
+            before.filter(|before| before.0 > choice.root().0 && ancestry(block).all(|(key, _)| key != *before));
+        let old_fork: Vec<_> = left_vote
             .into_iter()
             .flat_map(ancestry)
             .map(|(key, _)| key)
@@ -77,7 +78,7 @@ impl VoteObserver {
             .collect();
 
         // `first` is the lowest block of the new fork that the old fork does not share.
-        if let Some((left, _)) = left
+        if let Some((left, _)) = left_vote
             && let Some(((first, _), status)) = ancestry(block).take_while(|(key, _)| !old_fork.contains(key)).last()
         {
             let percent = u128::from(status.stake_subtree) * 100 / u128::from(total_stake.max(1));

@@ -36,7 +36,9 @@ pub(super) struct Voting {
     pub(super) abstained: Option<(Slot, Abstain)>,
     /// The slot of the last vote that this run has sent.
     pub(super) last_cast: Option<Slot>,
+    /// Our newest vote, until gossip has it.
     unpublished: Option<(Slot, VersionedTransaction)>,
+    /// The earliest time at which gossip gets another vote.
     publish_at: Now,
 }
 
@@ -164,7 +166,8 @@ impl Voting {
     }
 }
 
-/// An old vote that is sent again with a new blockhash is not stale: its fork may win only once it has landed.
+/// Whether a vote is too far behind the cluster's to be sent. That goes by the slot of its blockhash, so an old vote
+/// that is refreshed is not stale: its fork may win only once it has landed.
 pub(super) fn is_stale(blockhash_of: Slot, votes: &ClusterVotes, chain: &ChainView<'_>) -> bool {
     votes.reached_by(StakeThreshold::OverOneThird, chain.forks) > Some(blockhash_of.saturating_add(STALE_VOTE_SLOTS))
 }

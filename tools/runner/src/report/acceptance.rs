@@ -1,4 +1,7 @@
 //! How accepted findings change a report.
+//!
+//! A team *accepts* a finding with an entry in `sundog-accepted.toml`, after which it no longer fails the command. A
+//! *check* is the report's record of one run's fault, site and verdict.
 
 use super::{
     Report,
@@ -64,8 +67,9 @@ pub(crate) fn accept_all(report: &mut Report, accepted: &mut Accepted) -> anyhow
 
 /// Takes the findings that the file covers out of a finished report.
 pub(crate) fn apply_accepted(report: &mut Report, accepted: &Accepted) {
+    // Both lists hold the verdict, line and fault that identify a fault of a finding.
     let mut excused = Vec::new();
-    let mut standing = Vec::new();
+    let mut still_failing = Vec::new();
     for run in &mut report.runs {
         let Some(check) = &mut run.check else { continue };
         let Some((verdict, line)) = check.verdict.clone() else {
@@ -76,20 +80,23 @@ pub(crate) fn apply_accepted(report: &mut Report, accepted: &Accepted) {
                 run.failure = if check.is_denied { Some(DENIED.to_owned()) } else { None };
                 excused.push((verdict, line, check.fault.clone()));
             } else {
-                standing.push((verdict, line, check.fault.clone()));
+                still_failing.push((verdict, line, check.fault.clone()));
             }
         } else if check.state != State::Settled {
             accept(check, accepted);
         }
     }
 
-    // One finding can stem from the same fault at several sites.
-    for (verdict, line, fault) in excused.iter().filter(|excused| !standing.contains(excused)) {
+    // One finding can stem from the same fault at several sites, so it keeps that fault unless all are excused.
+    for (verdict, line, fault) in excused.iter().filter(|excused| !still_failing.contains(excused)) {
         report.findings.withdraw(*verdict, line, fault);
     }
 }
 
-/// Reports the entries whose line is gone, or whose fault no longer does harm. `untried` has runs still to be made.
+/// Reports the entries whose line is gone, or whose fault no longer does harm.
+///
+/// The faults and locations in `untried` still lack a run, so nothing is said about them. `passes_like_mainnet` says
+/// whether every test passed with mainnet's rent, consensus and blockhash lifetime.
 pub(crate) fn note_fixed(
     report: &mut Report,
     accepted: &Accepted,

@@ -44,9 +44,9 @@ fn finding(verdict: Verdict, fault: &str) -> Finding {
     Finding {
         verdict,
         is_note: false,
-        is_shared: false,
+        is_client_weakness: false,
         has_advice: false,
-        is_quoted: false,
+        quotes_product: false,
         site: site(3),
         cause: Cause::new("pays", lines.into_iter().chain([Line::Repeat("sundog test".into())])),
         faults: [fault.to_owned()].into(),

@@ -49,6 +49,7 @@ impl AcceptArgs {
     }
 }
 
+/// One `[[finding]]` of the file. It covers one verdict at one line of code, for the listed faults and callers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Entry {
@@ -128,6 +129,7 @@ struct Contents {
     finding: Vec<Entry>,
 }
 
+/// The file's path and its entries.
 #[derive(Default)]
 pub(crate) struct Accepted {
     /// As the user would type it.
@@ -136,7 +138,7 @@ pub(crate) struct Accepted {
 }
 
 impl Accepted {
-    /// Only a file that the user has named for reading must exist.
+    /// Reads the file. It may be missing, unless `--accepted` names it without `--accept`.
     pub(crate) fn load(args: &AcceptArgs) -> anyhow::Result<Self> {
         let path = args.accepted.clone().unwrap_or_else(|| DEFAULT_FILE.into());
         ensure!(
@@ -158,22 +160,28 @@ impl Accepted {
             .find(|entry| entry.verdict == *verdict && entry.is_about(check))
     }
 
-    /// The site's place, if an entry is about this fault there. `lines` are where the test enters the product.
+    /// The site's location, if an entry is about this fault there. `lines` are where the test enters the product.
     pub(crate) fn location_of(&self, fault: &str, site: &Site, lines: &[String]) -> Option<SourceLocation> {
         let file = file_and_line(site).0;
-        let mut near = self
+        let candidates: Vec<&Entry> = self
             .entries
             .iter()
             .filter(|entry| entry.file == file && entry.has_fault(fault))
-            .peekable();
-        // Finding the place reads the source file, so that waits until an entry might match.
-        near.peek()?;
+            .collect();
+        // Locating the site reads its source file, so that waits until an entry might match.
+        if candidates.is_empty() {
+            return None;
+        }
 
-        // An entry names the awaiting function only if that was to blame.
         let place = SourceLocation::of(site);
         let callers = caller_names(lines.iter().map(String::as_str));
+        // Either set may be the larger: an entry names the function that awaits a transaction only if that was to
+        // blame.
         let is_related = |entry: &Entry| entry.callers.is_subset(&callers) || callers.is_subset(&entry.callers);
-        if near.any(|entry| is_related(entry) && entry.place() == place) {
+        if candidates
+            .into_iter()
+            .any(|entry| is_related(entry) && entry.place() == place)
+        {
             Some(place)
         } else {
             None
@@ -239,7 +247,8 @@ impl Accepted {
     }
 }
 
-/// Whether it names one of mainnet's differences, which stands in for a fault.
+/// Whether a fault's name is really one of mainnet's differences, such as its rent. An entry lists those among its
+/// faults.
 pub(super) fn is_mainnet_difference(fault: &str) -> bool {
     Difference::ALL.iter().any(|difference| difference.label() == fault)
 }

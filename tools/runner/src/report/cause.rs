@@ -45,7 +45,8 @@ impl Cause {
     }
 }
 
-/// A report has the printed lines beside the fields. If it has only the lines, the fields are read from them.
+/// How a cause is stored in `report.json`: as its printed lines, and beside them as fields. If a report has only the
+/// lines, the fields are parsed from them.
 pub(super) mod stored {
     use super::{Cause, Line};
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -53,6 +54,7 @@ pub(super) mod stored {
     #[derive(Serialize, Deserialize)]
     struct Stored {
         test: String,
+        /// The printed lines.
         cause: Vec<String>,
         explanation: Option<Cause>,
     }

@@ -10,10 +10,11 @@ pub(crate) const DENIED: &str = "warnings are denied";
 /// What one run of a planned search checked.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Check {
+    /// The names of its faults, such as `drop+stale`.
     pub fault: String,
     /// Where the last fault hit.
     pub place: SourceLocation,
-    /// The functions that the test called: for that request, and for the one that the verdict blames.
+    /// The product functions that the test called to reach `place`, and to reach the line that the verdict blames.
     #[serde(default)]
     pub callers: BTreeSet<String>,
     /// The verdict, which may be only a note, and the line that it blames.
@@ -21,10 +22,12 @@ pub(crate) struct Check {
     /// Whether that verdict is confirmed, and fails the command.
     #[serde(default)]
     pub is_finding: bool,
+    /// Whether the run had warnings under `--deny-warnings`.
     pub is_denied: bool,
     pub state: State,
 }
 
+/// Whether a check's result is final.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum State {
@@ -33,9 +36,9 @@ pub(crate) enum State {
     Settled,
     /// It looked like a bug, and no run has confirmed or refuted that.
     Lead,
-    /// A lead that was not repeated, because it resembles a confirmed finding.
+    /// A lead that got no conclusive rerun, and is listed under a confirmed finding that seems to be the same bug.
     Likely,
-    /// With the team's reason.
+    /// The team has accepted the finding, for this reason.
     Accepted(String),
 }
 

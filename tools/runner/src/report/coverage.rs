@@ -5,9 +5,10 @@ use std::{collections::BTreeSet, fmt};
 use sundog_gateway::journal::Event;
 use sundog_reports::queries::text::counted;
 
-/// A line of the product, and a method that it calls.
+/// A call site: a line of the product, which is the code under test, and the RPC method that it requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Site {
+    /// As `file:line`.
     pub line: String,
     pub method: String,
 }
@@ -28,10 +29,11 @@ impl fmt::Display for Site {
     }
 }
 
-/// The faults of one site, by name.
+/// The faults of one site, by name. Each fault is in one set only, for the furthest that any of its runs has come.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SiteCoverage {
     pub site: Site,
+    /// The fault happened, and its run was judged.
     tried: BTreeSet<String>,
     /// A run was made, but the fault did not happen or the run could not be judged.
     not_reached: BTreeSet<String>,
@@ -39,7 +41,6 @@ pub(crate) struct SiteCoverage {
     not_tried: BTreeSet<String>,
 }
 
-/// A fault is in one set only, which is the furthest that any of its runs has come.
 impl SiteCoverage {
     pub(crate) fn note_planned(&mut self, fault: &str) {
         if !self.tried.contains(fault) && !self.not_reached.contains(fault) {
@@ -54,7 +55,8 @@ impl SiteCoverage {
         }
     }
 
-    /// Overrules other runs that passed, because one that looked like a bug was never confirmed or refuted.
+    /// Stops counting a fault as tried, even if other runs passed, because one that looked like a bug was never
+    /// confirmed or refuted.
     pub(crate) fn note_unsettled(&mut self, fault: &str) {
         self.tried.remove(fault);
         self.note_planned(fault);
@@ -67,11 +69,12 @@ impl SiteCoverage {
     }
 }
 
-/// Sorted by site. The calm run's record and the planner's limit bound it.
+/// The coverage of every site, sorted by site. The limits of a run's record and of the planner bound its size.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Coverage(Vec<SiteCoverage>);
 
 impl Coverage {
+    /// A site's coverage. A new site is added to the list.
     pub(crate) fn at(&mut self, site: &Site) -> &mut SiteCoverage {
         let index = match self.0.binary_search_by(|known| known.site.cmp(site)) {
             Ok(index) => index,
@@ -118,7 +121,7 @@ impl Coverage {
         self.0.iter().map(|each| each.not_tried.len()).sum()
     }
 
-    /// Rounded down. A shard with nothing to try has left nothing out.
+    /// The share of the planned faults that were tried, rounded down. It is 100 for a shard with nothing to try.
     pub(crate) fn percent(&self) -> usize {
         let (tried, planned) = self.totals();
         (100 * tried).checked_div(planned).unwrap_or(100)

@@ -1,4 +1,7 @@
 //! Findings and notes, grouped by cause.
+//!
+//! A *finding* is a bug in the product, which is the code under test, and fails the command. A *note* is a milder
+//! result, which is only shown. [`Finding`] holds either.
 
 use super::{
     cause::Cause,
@@ -55,30 +58,41 @@ impl Verdict {
     }
 }
 
+/// One verdict at one line of the product, with all the faults that lead to it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Finding {
     pub verdict: Verdict,
+    /// Whether it is only a note. That follows from the verdict and from `--strict`.
     pub is_note: bool,
-    /// Whether every caller of a stock client has this weakness, unless it works around it.
-    #[serde(default)]
-    pub is_shared: bool,
+    /// Whether the weakness is in a stock client, such as web3.js, so that every app has it unless it works around it.
+    #[serde(default, rename = "is_shared")]
+    pub is_client_weakness: bool,
     pub site: Site,
     /// Whether a note comes with a fix, because the product can do better than it did.
     #[serde(default)]
     pub has_advice: bool,
-    /// Whether a note shows the product's words, because they are about a transaction that landed.
-    #[serde(default)]
-    pub is_quoted: bool,
-    /// About the first run that showed it.
+    /// Whether a note is printed with the product's own error or result, because that is about a transaction that
+    /// landed.
+    #[serde(default, rename = "is_quoted")]
+    pub quotes_product: bool,
+    /// The explanation, from the first run that showed it.
     #[serde(flatten, with = "super::cause::stored")]
     pub cause: Cause,
     /// Every fault that leads to it.
     pub faults: BTreeSet<String>,
     /// Every line where a test entered the product on the way to it.
     pub callers: BTreeSet<String>,
-    /// Other lines where a quick run showed the same, and was not repeated.
+    /// Other lines where a quick run showed the same bug, which no rerun has confirmed.
     #[serde(default)]
     pub likely_sites: BTreeSet<String>,
+}
+
+/// Orders findings worst first. The fields are compared in turn, and `false` comes before `true`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rank {
+    is_note: bool,
+    is_client_weakness: bool,
+    verdict: Verdict,
 }
 
 impl Finding {
@@ -86,9 +100,9 @@ impl Finding {
         Self {
             verdict,
             is_note: !verdict.fails(is_strict),
-            is_shared: false,
+            is_client_weakness: false,
             has_advice: false,
-            is_quoted: false,
+            quotes_product: false,
             site,
             cause,
             faults: [fault.to_owned()].into(),
@@ -97,46 +111,53 @@ impl Finding {
         }
     }
 
-    /// Lower is worse.
-    pub(crate) const fn rank(&self) -> (bool, bool, Verdict) {
-        (self.is_note, self.is_shared, self.verdict)
+    pub(crate) const fn rank(&self) -> Rank {
+        Rank {
+            is_note: self.is_note,
+            is_client_weakness: self.is_client_weakness,
+            verdict: self.verdict,
+        }
     }
 
-    /// The note that is left of it if it does not repeat.
+    /// Turns a finding that no rerun confirmed into a note.
     pub(crate) fn unrepeated(mut self, why: &str) -> Self {
         self.cause.result = Some(format!("one run showed `{}`, but {why}", self.verdict.name()));
         Self {
             verdict: Verdict::NotRepeated,
             is_note: true,
-            is_shared: false,
+            is_client_weakness: false,
             has_advice: false,
             ..self
         }
     }
 
-    fn is_same(&self, other: &Self) -> bool {
-        let shows = |note: &Self| (note.has_advice, note.is_quoted);
-        let has_same_cause = if self.is_note {
-            shows(self) == shows(other)
+    /// Whether both belong in one entry of the report: the same bug, or the same kind of note, on the same line.
+    fn is_duplicate_of(&self, other: &Self) -> bool {
+        if self.site.line != other.site.line || self.rank() != other.rank() {
+            return false;
+        }
+        if self.is_note {
+            self.has_advice == other.has_advice && self.quotes_product == other.quotes_product
         } else {
-            self.is_alike(other)
-        };
-        self.site.line == other.site.line && self.rank() == other.rank() && has_same_cause
+            self.is_same_bug_as(other)
+        }
     }
 
-    /// A product often repeats one mistake on many lines, which then go wrong in the same way and need the same fix.
-    fn is_alike(&self, other: &Self) -> bool {
-        self.rank() == other.rank() && (self.is_shared || self.cause.fixes.last() == other.cause.fixes.last())
+    /// Whether both seem to be one mistake, on whichever lines. A product often repeats a mistake on many lines, which
+    /// then get the same verdict and need the same fix. For a stock client's weakness, the verdict alone decides.
+    fn is_same_bug_as(&self, other: &Self) -> bool {
+        self.rank() == other.rank() && (self.is_client_weakness || self.cause.fixes.last() == other.cause.fixes.last())
     }
 }
 
-/// One for each verdict, fix and line, worst first. There is at most one for each experiment.
+/// The findings and notes, worst first and without duplicates. Each experiment adds at most one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Findings(Vec<Finding>);
 
 impl Findings {
+    /// Inserts a finding, or merges it into its duplicate.
     pub(crate) fn add(&mut self, finding: Finding) {
-        match self.0.iter().position(|known| known.is_same(&finding)) {
+        match self.0.iter().position(|known| known.is_duplicate_of(&finding)) {
             Some(index) => {
                 self.0[index].faults.extend(finding.faults);
                 self.0[index].callers.extend(finding.callers);
@@ -155,7 +176,7 @@ impl Findings {
         }
     }
 
-    /// Takes one fault away from a finding, which goes when it has none left.
+    /// Removes one fault from a finding, and removes the finding if that was its last.
     pub(crate) fn withdraw(&mut self, verdict: Verdict, line: &str, fault: &str) {
         for known in self
             .0
@@ -167,24 +188,27 @@ impl Findings {
         self.0.retain(|known| !known.faults.is_empty());
     }
 
-    pub(crate) fn has(&self, finding: &Finding) -> bool {
-        self.0.iter().any(|known| known.is_same(finding))
+    /// Whether the same bug or note is listed on the same line.
+    pub(crate) fn has_duplicate(&self, finding: &Finding) -> bool {
+        self.0.iter().any(|known| known.is_duplicate_of(finding))
     }
 
     /// Whether any finding goes beyond the weaknesses of a stock client.
     pub(crate) fn has_product_findings(&self) -> bool {
-        self.0.iter().any(|known| !known.is_note && !known.is_shared)
+        self.0.iter().any(|known| !known.is_note && !known.is_client_weakness)
     }
 
     /// Whether the same bug is listed, at any line.
-    pub(crate) fn has_alike(&self, finding: &Finding) -> bool {
-        self.0.iter().any(|known| !known.is_note && known.is_alike(finding))
+    pub(crate) fn has_same_bug(&self, finding: &Finding) -> bool {
+        self.0
+            .iter()
+            .any(|known| !known.is_note && known.is_same_bug_as(finding))
     }
 
-    /// Mentions the line of an unconfirmed finding under the same bug. Returns whether that is listed.
+    /// Mentions the line of an unconfirmed finding under the same bug. Returns false if that bug is not listed.
     pub(crate) fn add_likely_site(&mut self, finding: &Finding) -> bool {
-        let is_new = !self.has(finding);
-        let Some(known) = self.0.iter_mut().find(|known| known.is_alike(finding)) else {
+        let is_new = !self.has_duplicate(finding);
+        let Some(known) = self.0.iter_mut().find(|known| known.is_same_bug_as(finding)) else {
             return false;
         };
         if is_new {
@@ -193,13 +217,13 @@ impl Findings {
         true
     }
 
-    /// How many findings and notes are listed.
+    /// The number of bugs, however many lines each has, and the number of notes.
     pub(crate) fn counts(&self) -> (usize, usize) {
         let notes = self.0.iter().filter(|finding| finding.is_note).count();
         (self.groups().len(), notes)
     }
 
-    /// Notes are brief. Findings come last, where a terminal leaves them in view.
+    /// The text to print. Brief notes come first, and findings last, where a terminal leaves them in view.
     pub(crate) fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for note in self.0.iter().filter(|finding| finding.is_note) {
@@ -209,7 +233,8 @@ impl Findings {
                 note.site.line,
                 listed(&note.faults)
             ));
-            if note.has_advice || note.is_quoted || matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated) {
+            if note.has_advice || note.quotes_product || matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated)
+            {
                 let mut shown = Vec::new();
                 shown.extend(note.cause.result.clone().map(Line::Result));
                 if note.has_advice {
@@ -223,14 +248,14 @@ impl Findings {
         lines
     }
 
-    /// The findings without the notes.
+    /// The text to print for the findings, without the notes.
     pub(crate) fn bug_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (number, group) in (1..).zip(self.groups()) {
             let first = group[0];
             lines.push(String::new());
             lines.push(format!("{number}. {} at {}", first.verdict.name(), first.site.line));
-            if first.is_shared {
+            if first.is_client_weakness {
                 lines.push(
                     "  shared   every caller of the stock client has this weakness, unless it works around it"
                         .to_owned(),
@@ -258,7 +283,7 @@ impl Findings {
     fn groups(&self) -> Vec<Vec<&Finding>> {
         let mut groups: Vec<Vec<&Finding>> = Vec::new();
         for finding in self.0.iter().filter(|finding| !finding.is_note) {
-            match groups.iter_mut().find(|group| finding.is_alike(group[0])) {
+            match groups.iter_mut().find(|group| finding.is_same_bug_as(group[0])) {
                 Some(group) => group.push(finding),
                 None => groups.push(vec![finding]),
             }

@@ -3,7 +3,7 @@
 use super::{Report, Row, Run, escape};
 use crate::warnings::short;
 
-/// It also tells a report from another page of the same name.
+/// The page's title. It also marks a file as a Sundog report, which a later report may overwrite.
 pub(super) const TITLE: &str = "<title>Sundog report</title>";
 const STYLE: &str = "\
 :root { color-scheme: light dark; --bad: light-dark(#b3261e, #ff8a80); --line: #8884 }

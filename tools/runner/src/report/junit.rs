@@ -65,14 +65,16 @@ fn case_of(run: &Run, seconds: f64) -> TestCase {
     case
 }
 
-/// A stored report may hold any number.
+/// Returns zero for a number that is no valid duration, which a stored report may hold.
 fn duration(seconds: f64) -> Duration {
     Duration::try_from_secs_f64(seconds).unwrap_or_default()
 }
 
-/// The worst run of each fault and site, with the time of them all. Some CI systems show only the first of equal names.
+/// The worst run of each fault and site, with the total seconds of all its runs. They must share one test case, because
+/// some CI systems show only the first of several with the same name.
 fn decisive_runs(report: &Report) -> Vec<(&Run, f64)> {
-    let weight = |run: &Run| (run.failure.is_some(), run.skip_reason().is_some());
+    // A failure is worse than a skip, which is worse than a pass.
+    let severity = |run: &Run| (run.failure.is_some(), run.skip_reason().is_some());
     let mut decisive: Vec<(&Run, f64)> = Vec::new();
     let mut indexes = BTreeMap::new();
     for run in &report.runs {
@@ -86,7 +88,7 @@ fn decisive_runs(report: &Report) -> Vec<(&Run, f64)> {
         }
         let (worst, seconds) = &mut decisive[index];
         *seconds += run.seconds;
-        if weight(run) >= weight(worst) {
+        if severity(run) >= severity(worst) {
             *worst = run;
         }
     }

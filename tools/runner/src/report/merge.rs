@@ -106,6 +106,7 @@ fn mark_findings(report: &mut Report) {
     }
 }
 
+/// The paths of the shards' reports in a directory and, if it `descends`, in its direct subdirectories.
 fn shard_files(directory: &Path, descends: bool) -> anyhow::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(directory).with_context(|| format!("cannot read {}", directory.display()))? {

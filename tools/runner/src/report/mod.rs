@@ -29,11 +29,11 @@ use sundog_storage::files;
 use sundog_terminal::text::escape_xml;
 use sundog_types::quote::printable_lines;
 
-/// Rows of one timeline. The earliest are left out.
+/// The most rows in one timeline. The earliest are left out.
 const ROWS_MAX: usize = 500;
-/// Runs that keep their timeline although they passed without a warning.
+/// Once a report has this many timelines, a run that passed without a warning loses its own.
 const CLEAN_TIMELINES_MAX: usize = 8;
-/// Runs that keep their timeline at all.
+/// The most timelines in one report.
 const TIMELINES_MAX: usize = 64;
 
 /// The runs of one command, or of one of its shards.
@@ -45,9 +45,10 @@ pub(crate) struct Report {
     /// Whether the command ran to its end.
     pub is_finished: bool,
     pub runs: Vec<Run>,
-    /// These two are empty unless the search was planned.
+    /// Empty unless the faults were planned for a test suite, as opposed to drawn at random.
     #[serde(default)]
     pub findings: Findings,
+    /// Empty unless the faults were planned.
     #[serde(default)]
     pub coverage: Coverage,
     /// The percentage of the planned faults that must be tried.
@@ -58,10 +59,12 @@ pub(crate) struct Report {
     pub fixed: BTreeSet<String>,
 }
 
+/// One run of the user's command.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Run {
     pub name: String,
     pub seconds: f64,
+    /// Why it fails the command, if it does.
     pub failure: Option<String>,
     /// The explanation of a failure, as it was printed.
     pub cause: Vec<String>,
@@ -69,7 +72,7 @@ pub(crate) struct Run {
     /// The end of a failed app's output.
     pub output: String,
     pub timeline: Vec<Row>,
-    /// `None` unless it is one of a planned search's faults.
+    /// What it checked, if it was part of a planned search.
     #[serde(default)]
     pub check: Option<Check>,
 }
@@ -81,7 +84,9 @@ pub(crate) struct Row {
     pub ended_ms: u64,
     pub slot: u64,
     pub method: String,
+    /// The first address or signature that the request is about.
     pub subject: Option<String>,
+    /// How many requests share the row.
     pub times: u32,
     pub node: Option<usize>,
     pub response: String,
@@ -182,7 +187,7 @@ impl Report {
         self.runs.push(run);
     }
 
-    /// Records what became of the lead that a run showed.
+    /// Records what became of the lead, or suspected bug, of the run with this index.
     pub(crate) fn mark(&mut self, run: usize, state: State) {
         if let Some(check) = &mut self.runs[run].check {
             check.state = state;
@@ -261,7 +266,7 @@ impl Report {
         format!("{} passed, {failed} failed, {warnings}", self.runs.len() - failed)
     }
 
-    /// Shards have different names, so they can share a directory.
+    /// The path of one of the report's files. Shards have different names, so they can share a directory.
     pub(crate) fn path(&self, directory: &Path, extension: &str) -> PathBuf {
         match self.shard {
             Some(Shard { index, count }) => directory.join(format!("shard-{index}-of-{count}.{extension}")),

@@ -16,6 +16,7 @@ const KEYWORDS: [&str; 11] = [
     "if", "elif", "else", "for", "while", "with", "switch", "catch", "except", "class", "return",
 ];
 
+/// A call site, identified by its file, function and code instead of its line number.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SourceLocation {
     pub file: String,
@@ -25,15 +26,18 @@ pub(crate) struct SourceLocation {
     pub code: String,
     /// How many equal lines come before it in that function.
     pub twins_before: usize,
+    /// The RPC method that the line requests.
     pub method: String,
 }
 
 impl SourceLocation {
+    /// Locates a site by reading its file.
     pub(crate) fn of(site: &Site) -> Self {
         Self::within(site, &read_source(file_and_line(site).0))
     }
 
-    /// Without its source, a site is known only by its line's number.
+    /// Locates a site in `source`, the text of its file. If that lacks the line, the code is a placeholder such as
+    /// `line 7`.
     pub(crate) fn within(site: &Site, source: &str) -> Self {
         let (file, number) = file_and_line(site);
         let location = Self {
@@ -60,7 +64,7 @@ impl SourceLocation {
         }
     }
 
-    /// Whether its file no longer has this line. That cannot be known of a place that never had a source.
+    /// Whether its file no longer has this line. It is false if the code is only a placeholder.
     pub(crate) fn is_gone(&self) -> bool {
         let had_source = self
             .code
@@ -75,6 +79,7 @@ impl SourceLocation {
         self.count_in(&lines) <= self.twins_before
     }
 
+    /// How many of `lines` have this code, in this function.
     fn count_in(&self, lines: &[&str]) -> usize {
         let equal = (0..lines.len()).filter(|index| code_at(lines, *index) == self.code);
         equal
@@ -98,7 +103,7 @@ pub(crate) fn caller_names<'a>(lines: impl IntoIterator<Item = &'a str>) -> BTre
     lines.into_iter().map(name).collect()
 }
 
-/// Whether a caller's file no longer has its name.
+/// Whether a name from [`caller_names`] no longer occurs in its file. It is false for a placeholder such as `line 7`.
 pub(super) fn is_caller_gone(caller: &str) -> bool {
     let Some((file, name)) = caller.split_once(CALLER_SEPARATOR) else {
         return false;
@@ -106,7 +111,7 @@ pub(super) fn is_caller_gone(caller: &str) -> bool {
     !name.starts_with("line ") && !read_source(file).contains(name.split(" … ").next().unwrap_or(name))
 }
 
-/// The number is 0 if the site has none.
+/// Splits a site's `file:line`. The number is 0 if the site has none.
 pub(super) fn file_and_line(site: &Site) -> (&str, usize) {
     let parts = site
         .line
@@ -119,11 +124,13 @@ fn read_source(file: &str) -> String {
     Text::decode(&files::read_bytes(&meant(Path::new(file)), SOURCE_BYTES_MAX).unwrap_or_default()).text
 }
 
+/// A line without its indentation, cut to [`CODE_CHARS_MAX`].
 fn code_of(line: &str) -> String {
     line.trim().chars().take(CODE_CHARS_MAX).collect()
 }
 
-/// With kit, every long call ends in the same `}).send();`, so such a line needs its call's start to tell it apart.
+/// The code that identifies a line. A line that continues a call is prefixed with the start of that call, because with
+/// `@solana/kit`, every long call ends in the same `}).send();`.
 fn code_at(lines: &[&str], index: usize) -> String {
     let line = lines[index];
     if !line.trim_start().starts_with([')', '}', ']', '.']) {
@@ -142,7 +149,8 @@ fn indentation(line: &str) -> usize {
     line.len() - line.trim_start().len()
 }
 
-/// A comment can have any indentation, and a closing bracket belongs to a line further up.
+/// Whether a line can start a block or a call. Comments are ruled out because they can have any indentation, and
+/// closing brackets because they belong to a line further up.
 fn may_open(line: &str) -> bool {
     line.trim_start().starts_with(|first| !")}]#/*".contains(first))
 }
@@ -157,6 +165,7 @@ fn function_around(lines: &[&str], index: usize) -> String {
         }
         depth = indentation(line);
 
+        // The name is the last word before the parameters, generics or type annotation.
         let Some((head, _)) = line.split_once('(') else {
             continue;
         };

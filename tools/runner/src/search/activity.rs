@@ -2,6 +2,10 @@
 //!
 //! The planner and the judge both work from this record, so neither depends on how a product divides sending and
 //! confirming between its functions.
+//!
+//! A *call* goes from a test into the *product*, which is the code under test, and is known by its index in the test. A
+//! request *mentions* a transaction if it names its signature. A call *follows* a transaction if it mentions one that
+//! another call sent, and *awaits* it if it is also the first to find out what became of it.
 
 use super::calls::Call;
 use crate::{mentions::named_by, trial::Trial};
@@ -14,13 +18,14 @@ use sundog_gateway::{
 
 /// One transaction of the product.
 pub(crate) struct TrackedTransaction<'a> {
+    /// The request that first sent it.
     pub send: &'a Event,
     /// The index of the call that made that request.
     pub sender: usize,
     pub has_succeeded: bool,
     /// The product's other requests that name it, in order.
     pub mentions: Vec<Mention<'a>>,
-    test: TestInterest,
+    test_interest: TestInterest,
 }
 
 /// Whether the test's own code checked on a transaction.
@@ -41,25 +46,29 @@ pub(crate) struct Mention<'a> {
 /// What a call's caller can rely on, once it has returned what it does on success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CallRole {
-    /// It sends, and checks on the result.
+    /// It sends, and checks on the result, as a `pay()` would.
     Confirms,
-    /// It sends, and leaves the rest to somebody else.
+    /// It sends, and leaves the rest to other code, as a `submit()` would.
     Submits(Follower),
-    /// It is the first to find out about another call's transaction.
+    /// It is the first to find out about another call's transaction, as a `confirm(signature)` would.
     Awaits,
     /// It looks at the chain, or at a transaction that was already confirmed.
     Reads,
 }
 
 /// The code that checks on a transaction that a call has only submitted.
+///
+/// The order matters: if two runs disagree, the judge takes the later variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Follower {
     Nobody,
+    /// The test's own code.
     Test,
+    /// Another call into the product.
     Product,
 }
 
-/// One test's calls and transactions. The run's record bounds them.
+/// One test's calls and transactions in one run. The limits of the run's record bound these collections.
 #[derive(Default)]
 pub(crate) struct TestActivity<'a> {
     pub calls: Vec<Call<'a>>,
@@ -78,7 +87,7 @@ impl<'a> TestActivity<'a> {
                 for signature in named_by(event) {
                     let interest = interests.entry(signature).or_default();
                     interest.has_asked = true;
-                    if interest.learned_at.is_none() && can_learn(event) {
+                    if interest.learned_at.is_none() && can_learn_outcome(event) {
                         interest.learned_at = Some(event.began);
                     }
                 }
@@ -95,6 +104,7 @@ impl<'a> TestActivity<'a> {
         Self::by_test(trial).remove(test).unwrap_or_default()
     }
 
+    /// `interests` has the test code's interest in each signature.
     fn new(calls: Vec<Call<'a>>, record: &Record, interests: &BTreeMap<&str, TestInterest>) -> Self {
         let mut requests = Vec::new();
         for (call, Call { requests: own, .. }) in calls.iter().enumerate() {
@@ -125,7 +135,7 @@ impl<'a> TestActivity<'a> {
                     .get(&sent.signature)
                     .is_some_and(|landing| landing.succeeded),
                 mentions: Vec::new(),
-                test: interests.get(sent.signature.as_str()).copied().unwrap_or_default(),
+                test_interest: interests.get(sent.signature.as_str()).copied().unwrap_or_default(),
             });
         }
 
@@ -175,13 +185,18 @@ impl<'a> TestActivity<'a> {
             return if is_awaiting { CallRole::Awaits } else { CallRole::Reads };
         };
 
-        match self.awaiter(transaction) {
-            Some(_) => CallRole::Submits(Follower::Product),
-            None if transaction.mentions.iter().any(|mention| mention.call == call) => CallRole::Confirms,
-            // It may watch an account instead of the signature.
-            None if self.calls[call].checks_its_send() => CallRole::Confirms,
-            None if transaction.test.has_asked => CallRole::Submits(Follower::Test),
-            None => CallRole::Submits(Follower::Nobody),
+        if self.awaiter(transaction).is_some() {
+            return CallRole::Submits(Follower::Product);
+        }
+
+        // A call that never names the signature may still watch an account.
+        let has_asked = transaction.mentions.iter().any(|mention| mention.call == call);
+        if has_asked || self.calls[call].checks_its_send() {
+            CallRole::Confirms
+        } else if transaction.test_interest.has_asked {
+            CallRole::Submits(Follower::Test)
+        } else {
+            CallRole::Submits(Follower::Nobody)
         }
     }
 
@@ -190,9 +205,9 @@ impl<'a> TestActivity<'a> {
         let first = transaction
             .mentions
             .iter()
-            .find(|mention| can_learn(mention.request) || mention.call == transaction.sender)?;
+            .find(|mention| can_learn_outcome(mention.request) || mention.call == transaction.sender)?;
         let is_ahead_of_test = transaction
-            .test
+            .test_interest
             .learned_at
             .is_none_or(|learned| first.request.began < learned);
         if first.call == transaction.sender || !is_ahead_of_test {
@@ -201,7 +216,8 @@ impl<'a> TestActivity<'a> {
         Some(first.call)
     }
 
-    /// A test may poll through the product, so every call of the awaiting function counts.
+    /// Whether `call` is to the same function as the transaction's awaiter. A test may poll by calling that function
+    /// again and again, so each of those calls counts.
     fn is_awaited_by(&self, transaction: &TrackedTransaction<'a>, call: usize) -> bool {
         self.awaiter(transaction)
             .is_some_and(|first| self.calls[first].entry() == self.calls[call].entry())
@@ -250,7 +266,7 @@ impl<'a> TestActivity<'a> {
 }
 
 /// Whether a request received a transaction's status, or subscribed to it, while its caller waited.
-fn can_learn(request: &Event) -> bool {
+fn can_learn_outcome(request: &Event) -> bool {
     let saw_landing = request.facts.iter().any(|fact| matches!(fact, Fact::SawLanded { .. }));
     (saw_landing || is_subscription(request)) && !is_in_background(request)
 }

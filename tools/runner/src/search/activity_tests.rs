@@ -12,7 +12,8 @@ use crate::{
 };
 use std::collections::BTreeSet;
 
-/// The steps of `pay`, and of `submit` followed by `confirm`.
+/// The same payment in two products: one with a single function `pay`, and one with `submit` followed by `confirm`. See
+/// [`run`] for the notation.
 fn joined_and_split(send: &str, wait: &str, ending: &str) -> [String; 2] {
     [
         format!("read in:pay, pay 5 {send} in:pay, {wait} in:pay, {ending}"),
@@ -214,14 +215,14 @@ fn a_test_may_poll_through_the_product() {
 }
 
 #[test]
-fn a_second_calls_error_is_quoted_unless_it_is_a_dependencys() {
+fn a_second_calls_error_quotes_product_unless_it_is_a_dependencys() {
     let [_, calm] = joined_and_split("", "status", "return result=true, pass");
     for (error, verdict) in [("you were not charged", Unclear), ("429 passed-on", TruthfulError)] {
         let [_, faulted] = joined_and_split("", "poll rate-limit", &format!("throw {error}, crash"));
         let calm = run(&calm);
         let trial = run(&faulted);
         let judgment = judge(&calm, &trial, "t0").expect("a note");
-        assert!(judgment.verdict == verdict && judgment.is_quoted && judgment.detail.contains(error));
+        assert!(judgment.verdict == verdict && judgment.quotes_product && judgment.detail.contains(error));
     }
 }
 

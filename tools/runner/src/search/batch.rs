@@ -1,4 +1,6 @@
 //! Packs several experiments into one run, so that a slow start-up is paid once.
+//!
+//! An *experiment* is one or two faults in one test. The *calm run* has no faults, and is the baseline.
 
 use super::{calls::have_same_effects, dependencies::Dependencies, experiment::Experiment, queue::Queue, suite::Suite};
 use crate::{
@@ -11,7 +13,7 @@ use sundog_gateway::{fault::Kind, plan::Plan, scope::Scope};
 /// The most experiments in one run. The search learns nothing from any of them until the run has ended.
 pub(super) const EXPERIMENTS_MAX: usize = 16;
 /// The faults that can outlast their test.
-const LASTING: [Kind; 6] = [
+const LASTING_FAULTS: [Kind; 6] = [
     Kind::Silence,
     Kind::Disconnect,
     Kind::Congestion,
@@ -34,7 +36,8 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// `None` if nothing in the queue fits into the remaining time.
+    /// Takes the most promising experiment from the queue, and then all that can share its run. Returns `None` if
+    /// nothing in the queue fits into the remaining time.
     pub(crate) fn pack(queue: &mut Queue, suite: &Suite<'_>, may_be_costly: bool) -> Option<Self> {
         let first =
             queue.take(|next| (may_be_costly || !next.is_costly()) && suite.has_time_for(suite.least_time(next)))?;
@@ -50,10 +53,11 @@ impl Batch {
         Some(batch)
     }
 
+    /// Whether `next` can share a run with the experiments that are already in the batch.
     fn admits(&self, next: &Experiment, suite: &Suite<'_>) -> bool {
         let first = &self.experiments[0];
-        let is_taken = self.experiments.iter().any(|member| member.test == next.test);
-        if is_taken || first.needs_own_run() || next.needs_own_run() || next.is_costly() {
+        let is_test_taken = self.experiments.iter().any(|member| member.test == next.test);
+        if is_test_taken || first.needs_own_run() || next.needs_own_run() || next.is_costly() {
             return false;
         }
         if first.needs_mainnet_pace() != next.needs_mainnet_pace() {
@@ -66,14 +70,16 @@ impl Batch {
             Speed::Instant => suite.speed_for(next) == Speed::Instant,
             Speed::Skipping | Speed::RealTime => !next.has_any(&AGING_FAULTS),
         };
-
-        // Most tests survive a fault in one that they build on, so that is risked once.
-        let endangers = |earlier: &Experiment, later: &Experiment| {
-            (later.misses > 0 || earlier.has_any(&LASTING)) && may_disturb(earlier, later, &suite.dependencies)
-        };
         if !suits_speed || adds_node {
             return false;
         }
+
+        // Most tests survive a fault in a test that they depend on, so the two may share a run. They may not if the
+        // later one has already had an inconclusive run, or if the earlier one's fault can outlast its test.
+        let endangers = |earlier: &Experiment, later: &Experiment| {
+            let needs_caution = later.inconclusive_runs > 0 || earlier.has_any(&LASTING_FAULTS);
+            needs_caution && may_disturb(earlier, later, &suite.dependencies)
+        };
         !self
             .experiments
             .iter()
@@ -82,26 +88,15 @@ impl Batch {
 
     /// The run that carries out these experiments.
     pub(crate) fn setup(&self, suite: &Suite<'_>, job: &Job<'_>) -> Setup {
-        let is_python = suite.calm.results.runner.as_deref() == Some("pytest");
-        let margin = if is_python { PYTHON_TIME_MARGIN } else { TIME_MARGIN };
-        let slowdown = if self.experiments[0].needs_mainnet_pace() {
-            MAINNET_SLOWDOWN_MAX
-        } else {
-            1
-        };
-
         let mut ids = BTreeSet::new();
         let mut watched = Vec::new();
-        for Experiment {
-            test, after, faults, ..
-        } in &self.experiments
-        {
-            ids.extend(after.iter().chain([test]).map(String::as_str));
+        for experiment in &self.experiments {
+            let Experiment {
+                test, earlier_writer, ..
+            } = experiment;
+            ids.extend(earlier_writer.iter().chain([test]).map(String::as_str));
             ids.extend(suite.dependencies.needed_by(test));
-
-            let blocks = slowdown * faults.iter().map(|fault| fault.length).sum::<u32>();
-            let limit = margin.max(job.time_to_expire(blocks)) + 2 * slowdown * suite.calm_time(test);
-            watched.push((test.clone(), limit));
+            watched.push((test.clone(), self.time_limit(experiment, suite, job)));
         }
 
         let plan = self.plan().with_fee_history(suite.calm.record.reads_fees());
@@ -114,16 +109,39 @@ impl Batch {
         }
     }
 
+    /// How long an experiment's test may run before it has hung: twice its time in the calm run, plus the longest that
+    /// a correct product may wait for a transaction.
+    fn time_limit(&self, experiment: &Experiment, suite: &Suite<'_>, job: &Job<'_>) -> Duration {
+        let slowdown = if self.experiments[0].needs_mainnet_pace() {
+            MAINNET_SLOWDOWN_MAX
+        } else {
+            1
+        };
+        let work_time = 2 * slowdown * suite.calm_time(&experiment.test);
+
+        // The product may wait until its client times out, or until the faults are over and its blockhash has expired.
+        let is_python = suite.calm.results.runner.as_deref() == Some("pytest");
+        let client_timeout = if is_python { PYTHON_TIME_MARGIN } else { TIME_MARGIN };
+        let fault_blocks: u32 = experiment.faults.iter().map(|fault| fault.length).sum();
+        let wait_time = client_timeout.max(job.time_to_expire(slowdown * fault_blocks));
+
+        work_time + wait_time
+    }
+
+    /// The faults for the gateway to inject, each limited to its own test.
     pub(crate) fn plan(&self) -> Plan {
         if let [only] = self.experiments.as_slice() {
             return Plan::exactly(only.faults.clone()).within(Scope::Test(only.test.clone()));
         }
 
+        // `Scope::Tests` takes one test for each fault, in the same order.
         let mut faults = Vec::new();
-        let mut tests = Vec::new();
+        let mut test_of_each_fault = Vec::new();
         for experiment in &self.experiments {
-            faults.extend_from_slice(&experiment.faults);
-            tests.resize(faults.len(), experiment.test.clone());
+            for fault in &experiment.faults {
+                faults.push(fault.clone());
+                test_of_each_fault.push(experiment.test.clone());
+            }
         }
 
         // Each distinct lag needs a node of its own, so all stale reads share the longest.
@@ -135,7 +153,7 @@ impl Batch {
         for fault in faults.iter_mut().filter(|fault| fault.kind == Kind::Stale) {
             fault.length = longest;
         }
-        Plan::exactly(faults).within(Scope::Tests(tests))
+        Plan::exactly(faults).within(Scope::Tests(test_of_each_fault))
     }
 
     /// Whether another test's fault may explain how this experiment went.
@@ -149,8 +167,10 @@ impl Batch {
     }
 }
 
+/// Whether the faults of `earlier` can affect the test of `later`. A lasting fault can affect any test that runs after
+/// its own, and another fault only the tests that depend on its own.
 fn may_disturb(earlier: &Experiment, later: &Experiment, dependencies: &Dependencies<'_>) -> bool {
-    if earlier.has_any(&LASTING) {
+    if earlier.has_any(&LASTING_FAULTS) {
         dependencies
             .earlier(&later.test)
             .iter()

@@ -4,8 +4,12 @@ use crate::{attach::results::Test, trial::Trial};
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_gateway::Fact;
 
-/// The calm run's record and results bound its collections.
+/// Says which earlier tests must also run when a run selects only some tests of the suite.
+///
+/// A test depends on the test that last wrote an account which it reads or writes. That is learned from the calm run,
+/// which has no faults, and whose limits also bound these collections.
 pub(super) struct Dependencies<'a> {
+    /// Every test, in the order in which they started.
     tests: &'a [Test],
     /// For each test, the last other tests that wrote the accounts which it uses.
     writers: BTreeMap<&'a str, BTreeSet<&'a str>>,
@@ -32,8 +36,12 @@ impl<'a> Dependencies<'a> {
                 .entry(test)
                 .or_default()
                 .extend(earlier.filter(|writer| *writer != test));
-            // Sharing a fee payer does not tie tests together.
-            last_writers.extend(used.iter().skip(1).map(|address| (address, test)));
+
+            if let Fact::Sent { transaction, .. } = fact {
+                // The first account is the fee payer, and sharing that does not tie tests together.
+                let written = transaction.writes.iter().skip(1);
+                last_writers.extend(written.map(|address| (address, test)));
+            }
         }
         Self {
             tests: &calm.results.tests,
@@ -49,7 +57,8 @@ impl<'a> Dependencies<'a> {
 
     /// The tests that start before this one.
     pub(crate) fn earlier(&self, id: &str) -> &'a [Test] {
-        &self.tests[..self.tests.iter().position(|test| test.id == id).unwrap_or(0)]
+        let index = self.tests.iter().position(|test| test.id == id).unwrap_or(0);
+        &self.tests[..index]
     }
 
     /// The tests that must run before this one.

@@ -1,4 +1,7 @@
 //! One or two faults for one test, and what kind of run they need.
+//!
+//! The *product* is the code under test. A *lag* is how many slots the node that serves a `stale` read is behind.
+//! *Shortcuts* save time in a run, such as a chain that confirms at once, or skipping the time that a test only waits.
 
 use crate::report::coverage::Site;
 use sundog_gateway::{
@@ -20,53 +23,71 @@ pub(crate) enum Priority {
     OwnWrite,
     /// The product cannot tell whether its send took effect.
     UnknownOutcome,
-    /// Its WebSocket stays open, and never tells it what has happened.
+    /// The product's WebSocket stays open, but delivers nothing.
     LostNotification,
-    /// Its transaction is lost, and a stale read suggests that it landed.
+    /// A transaction is lost, and a stale read suggests that it landed.
     FalseEvidence,
+    /// A transaction or a bundle is accepted, but does not land.
     LostTransaction,
-    /// A request fails while it waits for a transaction that it sent.
+    /// A request fails while the product waits for a transaction that it sent.
     Confirmation,
+    /// A transaction passes preflight, and then fails on the chain.
     FailedTransaction,
-    /// It does not see what an earlier call has written.
+    /// A call does not see what an earlier call has written.
     ReadAfterWrite,
     /// One of the above, at a site that was already tried through another function of the product.
     OtherCaller,
+    /// The cluster misbehaves, as with a fork, congestion or a skipped slot.
     ChainCondition,
+    /// A request fails or is served by a lagging node, at no critical moment.
     Transport,
     /// Similar to a fault with a higher priority.
     #[default]
     Variant,
-    /// It takes over half a minute.
+    /// The fault takes over half a minute.
     Lengthy,
 }
 
+/// The faults to inject into one test, in order to check one call site of the product.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Experiment {
     pub priority: Priority,
     /// Where the last fault is to hit.
     pub site: Site,
-    /// The lines where the test enters the product: for that request, and to await its transaction.
+    /// The lines where the test enters the product: first in the call that reaches `site`, and then in the call that
+    /// awaits the transaction, if that is another one.
     pub entries: Vec<String>,
     pub test: String,
     /// An earlier test whose write a stale read is to miss.
-    pub after: Option<String>,
+    pub earlier_writer: Option<String>,
     pub faults: Vec<Fault>,
-    /// Other tests that reach the site through the same function, and the same faults there.
-    pub alternatives: Vec<(String, Vec<Fault>)>,
+    /// Other tests that can take the place of `test`.
+    pub alternatives: Vec<Alternative>,
     /// The code that the site's request goes through: a stock client's function, a transport, or else its own line.
     pub library: String,
-    /// Whether its call is waiting for a transaction by then.
+    /// Whether the call is waiting for a transaction when it reaches `site`.
     pub follows_send: bool,
     /// How many of its runs gave no result.
-    pub misses: u8,
+    pub inconclusive_runs: u8,
+}
+
+/// Another test that reaches an experiment's site through the same function.
+#[derive(Clone, Debug)]
+pub(crate) struct Alternative {
+    pub test: String,
+    /// The same kinds of faults, aimed at this test's requests.
+    faults: Vec<Fault>,
 }
 
 impl Experiment {
     pub(crate) fn add_alternative(&mut self, other: Self) {
-        let is_known = other.test == self.test || self.alternatives.iter().any(|(test, _)| *test == other.test);
-        if !is_known && self.after.is_none() && other.after.is_none() && self.alternatives.len() < ALTERNATIVES_MAX {
-            self.alternatives.push((other.test, other.faults));
+        let is_known = other.test == self.test || self.alternatives.iter().any(|known| known.test == other.test);
+        let needs_earlier_test = self.earlier_writer.is_some() || other.earlier_writer.is_some();
+        if !is_known && !needs_earlier_test && self.alternatives.len() < ALTERNATIVES_MAX {
+            self.alternatives.push(Alternative {
+                test: other.test,
+                faults: other.faults,
+            });
         }
     }
 
@@ -76,9 +97,13 @@ impl Experiment {
             if fits(self) {
                 return true;
             }
-            let current = (std::mem::take(&mut self.test), std::mem::take(&mut self.faults));
-            self.alternatives.push(current);
-            (self.test, self.faults) = self.alternatives.remove(0);
+            self.alternatives.push(Alternative {
+                test: std::mem::take(&mut self.test),
+                faults: std::mem::take(&mut self.faults),
+            });
+            let next = self.alternatives.remove(0);
+            self.test = next.test;
+            self.faults = next.faults;
         }
         false
     }
@@ -94,11 +119,11 @@ impl Experiment {
             alternatives: Vec::new(),
             ..self.clone()
         };
-        let lag = longer.faults.last_mut()?;
-        if lag.length >= LAG_MAX {
+        let stale = longer.faults.last_mut()?;
+        if stale.length >= LAG_MAX {
             return None;
         }
-        lag.length = LAG_MAX;
+        stale.length = LAG_MAX;
         Some(longer)
     }
 
@@ -124,9 +149,10 @@ impl Experiment {
         self.faults.iter().any(|fault| kinds.contains(&fault.kind))
     }
 
-    /// Its last attempt has no shortcuts, in case they are why its request never came.
+    /// Whether it has used up its quick attempts. The last attempt has no shortcuts, in case they are why its request
+    /// never came.
     pub(crate) const fn needs_real_time(&self) -> bool {
-        self.misses >= QUICK_ATTEMPTS
+        self.inconclusive_runs >= QUICK_ATTEMPTS
     }
 
     /// Whether it needs several leaders, full blocks or real finality.
@@ -139,17 +165,21 @@ impl Experiment {
         self.faults.iter().all(|fault| fault.kind.is_lateness())
     }
 
-    /// A gRPC stream belongs to no test, and a lag reaches an earlier test's write only if little comes between.
+    /// Whether it cannot share a run with other experiments. That holds for its last attempt, for a lag that must reach
+    /// an earlier test's write, which other tests would push too far back, and for a gRPC stream, which belongs to no
+    /// test.
     pub(crate) fn needs_own_run(&self) -> bool {
-        self.needs_real_time() || self.after.is_some() || self.has_any(&[Kind::StreamDrop])
+        self.needs_real_time() || self.earlier_writer.is_some() || self.has_any(&[Kind::StreamDrop])
     }
 
-    /// A client whose WebSocket has closed often spins, and then no time can be skipped.
+    /// Whether its run is slow, because it needs real time or real slots, or waits out a `hang`. A `disconnect` counts
+    /// too, since a client whose WebSocket has closed often spins, and then no time can be skipped.
     pub(crate) fn is_costly(&self) -> bool {
         self.needs_real_time() || self.needs_usual_cluster() || self.has_any(&[Kind::Hang, Kind::Disconnect])
     }
 
-    /// The names of its faults.
+    /// The names of its faults, such as `drop+stale`. The suffix `/member` marks a fault on one call of a JSON-RPC
+    /// batch.
     pub(crate) fn label(&self) -> String {
         let name = |fault: &Fault| {
             let suffix = if fault.member.is_some() { "/member" } else { "" };

@@ -76,7 +76,8 @@ fn a_rerun_that_misses_the_fault_leaves_the_lead_open_and_the_fault_untried() {
     }
 }
 
-/// The report after runs with one fault on the first send. What can be accepted is a false failure after a 504.
+/// The report after these runs, each given as a fault on the first send and the steps that follow from it. If
+/// `is_accepted`, the team has accepted a false failure under `gateway-timeout`.
 fn report_of(runs: &[(&str, &str)], is_confirmed: bool, is_accepted: bool) -> Report {
     sundog_terminal::mute();
     let args: TestArgs = parse(["--", "test"]).expect("valid");

@@ -1,4 +1,6 @@
 //! Holds what looked like a bug in a quick run, until it has repeated alone and in real time.
+//!
+//! Such a result is a *lead*. A rerun *settles* a lead by confirming or refuting it, and is otherwise inconclusive.
 
 use super::experiment::Experiment;
 use crate::report::{
@@ -11,10 +13,10 @@ use std::time::Duration;
 
 /// After this many leads of one kind did not repeat, the others wait until everything else has been tried.
 const REFUTED_MAX: usize = 2;
-/// After this many reruns that missed its fault, a lead waits until everything else has been tried.
-const PROMPT_MISSES: u8 = 2;
-/// After this many reruns that missed its fault, a lead stays unsettled.
-const MISSES_MAX: u8 = 4;
+/// After this many inconclusive reruns, a lead waits until everything else has been tried.
+const PROMPT_RERUNS_MAX: u8 = 2;
+/// After this many inconclusive reruns, a lead stays unsettled.
+const RERUNS_MAX: u8 = 4;
 
 pub(super) struct Lead {
     pub experiment: Experiment,
@@ -25,26 +27,34 @@ pub(super) struct Lead {
     /// Where its last fault hit.
     pub site: Site,
     /// The index of its run in the report.
-    pub run: usize,
+    pub run_index: usize,
     /// How many reruns could not settle it, because their fault did not happen there or they could not be judged.
-    pub misses: u8,
+    pub inconclusive_reruns: u8,
+}
+
+/// Leads of one kind are likely to be real, or not, together.
+#[derive(PartialEq, Eq)]
+struct LeadKind {
+    fault_label: String,
+    verdict: Option<Verdict>,
 }
 
 impl Lead {
-    fn kind(&self) -> (String, Option<Verdict>) {
-        (
-            self.experiment.label(),
-            self.finding.as_ref().map(|finding| finding.verdict),
-        )
+    fn kind(&self) -> LeadKind {
+        LeadKind {
+            fault_label: self.experiment.label(),
+            verdict: self.finding.as_ref().map(|finding| finding.verdict),
+        }
     }
 }
 
 /// There is at most one lead for each experiment.
 #[derive(Default)]
 pub(super) struct Leads {
+    /// The unsettled leads, worst first. Among equals, the quickest to rerun is first.
     open: Vec<Lead>,
-    /// The fault label and verdict of each lead that did not repeat.
-    refuted: Vec<(String, Option<Verdict>)>,
+    /// The kind of each lead that did not repeat.
+    refuted: Vec<LeadKind>,
 }
 
 impl Leads {
@@ -59,27 +69,31 @@ impl Leads {
         });
     }
 
-    /// The worst lead that may be a new bug. If the search `is_idle`, a known bug at a new line qualifies too.
+    /// The index of the worst lead that may be a new bug, and whose duration `fits` into the remaining time. If the
+    /// search `is_idle`, a known bug at a new line qualifies too.
     pub(crate) fn next(&self, findings: &Findings, is_idle: bool, fits: impl Fn(Duration) -> bool) -> Option<usize> {
-        let misses_max = if is_idle { MISSES_MAX } else { PROMPT_MISSES };
+        let reruns_max = if is_idle { RERUNS_MAX } else { PROMPT_RERUNS_MAX };
         self.open.iter().position(|lead| {
             let is_credible = self.refuted.iter().filter(|kind| **kind == lead.kind()).count() < REFUTED_MAX;
             let is_wanted = match &lead.finding {
-                Some(finding) if is_idle => !findings.has(finding),
-                // It would take over a minute to confirm what every caller of that client has.
-                Some(finding) if finding.is_shared && finding.verdict == Verdict::Hung => false,
-                Some(finding) => is_credible && !findings.has_alike(finding),
+                Some(finding) if is_idle => !findings.has_duplicate(finding),
+                // Confirming a hang takes over a minute, and this one is the stock client's, so it waits.
+                Some(finding) if finding.is_client_weakness && finding.verdict == Verdict::Hung => false,
+                Some(finding) => is_credible && !findings.has_same_bug(finding),
                 None => is_credible || is_idle,
             };
-            is_wanted && lead.misses < misses_max && fits(lead.duration)
+            is_wanted && lead.inconclusive_reruns < reruns_max && fits(lead.duration)
         })
     }
 
-    /// The worst lead that would stay unsettled, because it resembles no finding.
+    /// The index of the worst lead that would stay unsettled, because no finding is the same bug.
     pub(crate) fn next_unlisted(&self, findings: &Findings, fits: impl Fn(Duration) -> bool) -> Option<usize> {
         self.open.iter().position(|lead| {
-            let is_listed = lead.finding.as_ref().is_some_and(|finding| findings.has_alike(finding));
-            !is_listed && lead.misses < MISSES_MAX && fits(lead.duration)
+            let is_listed = lead
+                .finding
+                .as_ref()
+                .is_some_and(|finding| findings.has_same_bug(finding));
+            !is_listed && lead.inconclusive_reruns < RERUNS_MAX && fits(lead.duration)
         })
     }
 
@@ -87,21 +101,22 @@ impl Leads {
         self.open.remove(index)
     }
 
-    /// Records a lead's rerun, whose last fault `hit` a site or none. Only a hit at the lead's site can refute it.
-    pub(crate) fn settle(&mut self, lead: Lead, hit: Option<&Site>, has_repeated: bool, report: &mut Report) {
-        let is_conclusive = match hit {
+    /// Records a lead's rerun. `hit_site` is where its last fault hit, if the app met its faults. Only a rerun that hit
+    /// the lead's own site can refute it.
+    pub(crate) fn settle(&mut self, lead: Lead, hit_site: Option<&Site>, has_repeated: bool, report: &mut Report) {
+        let is_conclusive = match hit_site {
             Some(site) => *site == lead.site,
             None => has_repeated,
         };
         if !is_conclusive {
             self.add(Lead {
-                misses: lead.misses + 1,
+                inconclusive_reruns: lead.inconclusive_reruns + 1,
                 ..lead
             });
             return;
         }
 
-        report.mark(lead.run, State::Settled);
+        report.mark(lead.run_index, State::Settled);
         if !has_repeated {
             self.refuted.push(lead.kind());
             if let Some(finding) = lead.finding {
@@ -112,14 +127,15 @@ impl Leads {
         }
     }
 
-    /// Lists the open leads beside the findings that they resemble, or else as notes, whose faults count as untried.
+    /// Ends the search. An open lead is listed under the finding that is the same bug. If there is none, it becomes a
+    /// note, and its fault counts as untried.
     pub(crate) fn close(self, report: &mut Report) {
         let mut unsettled = Vec::new();
         for lead in self.open {
             if let Some(finding) = &lead.finding
                 && report.findings.add_likely_site(finding)
             {
-                report.mark(lead.run, State::Likely);
+                report.mark(lead.run_index, State::Likely);
                 report.coverage.at(&lead.site).note_tried(&lead.experiment.label());
             } else {
                 unsettled.push(lead);
@@ -128,7 +144,7 @@ impl Leads {
 
         for lead in unsettled {
             report.coverage.at(&lead.site).note_unsettled(&lead.experiment.label());
-            let why = if lead.misses > 0 {
+            let why = if lead.inconclusive_reruns > 0 {
                 "no rerun reached its fault, so it may be real"
             } else {
                 "no time was left to repeat it"

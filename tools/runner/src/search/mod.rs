@@ -1,5 +1,9 @@
-//! Searches a test suite for bugs. It first tries each fault with every shortcut that the suite tolerates. A result
-//! that looks like a bug is a *lead*, and becomes a finding only if it repeats without shortcuts.
+//! Searches a test suite for bugs in the *product*, which is the code that the tests call.
+//!
+//! The *calm run*, which has no faults, shows the product's call sites. An *experiment* injects one or two faults at
+//! one of them. It first gets a *quick run*, with every shortcut that the suite tolerates, such as a chain that
+//! confirms at once. A result that looks like a bug is a *lead*, and becomes a finding only if it repeats without
+//! shortcuts.
 //!
 //! This file schedules the runs. `pool` has the threads that carry them out.
 //!
@@ -53,18 +57,21 @@ use sundog_gateway::{
 use sundog_reports::queries::text::counted;
 use sundog_terminal::say;
 
-/// The default budget is this many calm runs, and at least [`BUDGET_MIN`].
-const CALM_RUNS: u32 = 10;
+/// The default budget is the time of this many calm runs, and at least [`BUDGET_MIN`].
+const BUDGET_CALM_RUNS: u32 = 10;
 const BUDGET_MIN: Duration = Duration::from_secs(120);
 /// The time that it takes to stop the app and its cluster.
 const SHUTDOWN_TIME: Duration = Duration::from_secs(4);
+/// Once this many runs are under way, a further job takes costly experiments from the start of the search.
+const CHEAP_JOBS: usize = 2;
 
+/// The state of one search, from its plan to its report.
 pub(crate) struct Search<'a, 'b> {
     suite: Suite<'b>,
     reporter: &'b mut Reporter<'a>,
     planner: Planner<'b>,
     queue: Queue,
-    /// The experiments of accepted findings, which wait while the others go first.
+    /// The experiments that would repeat a finding which the team has accepted. They wait while the others go first.
     deferred: Vec<Experiment>,
     /// The fault label and source location of each deferred experiment, until it has had a result.
     unchecked: Vec<(String, SourceLocation)>,
@@ -73,9 +80,10 @@ pub(crate) struct Search<'a, 'b> {
     judged: usize,
     /// Whether we know which tests tolerate the shortcuts. Until then, a shortcut may be why a test fails.
     is_calibrated: bool,
-    /// Whether every test passed the run like mainnet.
+    /// Whether every test passed a run without faults, but with mainnet's rent, consensus and blockhash lifetime.
     passes_like_mainnet: bool,
-    /// The last part of the budget. Until it begins, cheap runs go first, since a costly one would block a lone job.
+    /// The length of the budget's last part, which is for costly runs. Until it begins, cheap runs go first, since a
+    /// costly one would block a lone job.
     costly_time: Duration,
 }
 
@@ -105,9 +113,10 @@ impl<'a, 'b> Search<'a, 'b> {
     /// Plans and runs the experiments. The budget includes the calm run.
     pub(crate) fn run(mut self, job: &mut Job<'a>) -> anyhow::Result<()> {
         let Suite { args, calm, .. } = self.suite;
-        let budget = args
-            .budget
-            .map_or(BUDGET_MIN.max(CALM_RUNS * calm.app_duration), Duration::from_secs);
+        let budget = args.budget.map_or(
+            BUDGET_MIN.max(BUDGET_CALM_RUNS * calm.app_duration),
+            Duration::from_secs,
+        );
         self.suite.deadline = Some(Instant::now() + budget.saturating_sub(calm.duration + SHUTDOWN_TIME));
         self.costly_time = budget * 2 / 5;
 
@@ -167,7 +176,7 @@ impl<'a, 'b> Search<'a, 'b> {
         );
 
         let outcome = self.outcome(&experiment, &trial, &args.test_flags());
-        let is_judged = outcome.hit.is_some() || outcome.fails();
+        let is_judged = outcome.hit_site.is_some() || outcome.fails();
         outcome.record(self.reporter, true);
         anyhow::ensure!(
             is_judged,
@@ -176,12 +185,16 @@ impl<'a, 'b> Search<'a, 'b> {
         self.finish()
     }
 
+    /// Judges a run, and excuses its finding if the team has accepted that.
     fn outcome(&self, experiment: &Experiment, trial: &Trial, flags: &str) -> Outcome {
         Outcome::of(&self.suite, experiment, trial, flags).with_accepted(&self.reporter.accepted)
     }
 
+    /// Queues this shard's experiments, and returns their number.
     fn plan(&mut self) -> anyhow::Result<usize> {
         let Suite { args, calm, .. } = self.suite;
+
+        // The coverage lists every site, even one at which no fault is planned.
         for event in &calm.record.events {
             if event.origin.as_ref().is_some_and(|origin| origin.role != Role::Test) {
                 self.reporter.report.coverage.at(&Site::of(event));
@@ -200,12 +213,13 @@ impl<'a, 'b> Search<'a, 'b> {
             experiments.retain(|experiment| shard.owns((&experiment.site, experiment.label())));
         }
 
-        // The time between two tests varies far more than that between two requests.
+        // A stale read that must miss an earlier test's write gets twice the lag, because the time between two tests
+        // varies far more than the time between two requests.
         for experiment in &mut experiments {
-            if experiment.after.is_some()
-                && let Some(lag) = experiment.faults.last_mut()
+            if experiment.earlier_writer.is_some()
+                && let Some(stale) = experiment.faults.last_mut()
             {
-                lag.length = lag.length.max(LAG_MAX.min(2 * lag.length));
+                stale.length = stale.length.max(LAG_MAX.min(2 * stale.length));
             }
         }
 
@@ -216,7 +230,7 @@ impl<'a, 'b> Search<'a, 'b> {
 
     /// Queues experiments and lists them as untried, so that the coverage is right whenever the search ends.
     fn enqueue(&mut self, experiments: Vec<Experiment>) {
-        let mut fresh = Vec::new();
+        let mut immediate = Vec::new();
         for experiment in experiments {
             let label = experiment.label();
             self.reporter.report.coverage.at(&experiment.site).note_planned(&label);
@@ -224,10 +238,10 @@ impl<'a, 'b> Search<'a, 'b> {
                 self.unchecked.push((label, location));
                 self.deferred.push(experiment);
             } else {
-                fresh.push(experiment);
+                immediate.push(experiment);
             }
         }
-        self.queue.extend(fresh);
+        self.queue.extend(immediate);
         self.release_deferred(self.queue.is_empty());
     }
 
@@ -238,7 +252,8 @@ impl<'a, 'b> Search<'a, 'b> {
             .location_of(label, &experiment.site, &experiment.entries)
     }
 
-    /// Accepted findings get their turn late but within the budget, because they may have become worse or been fixed.
+    /// Queues the deferred experiments if the search `is_idle`, or if the budget's last part has begun. They must run
+    /// at some point, because an accepted finding may have become worse or been fixed.
     fn release_deferred(&mut self, is_idle: bool) {
         if is_idle || !self.suite.has_time_for(self.costly_time) {
             self.queue.extend(std::mem::take(&mut self.deferred));
@@ -247,7 +262,7 @@ impl<'a, 'b> Search<'a, 'b> {
 
     /// Tries the likeliest faults before it is known which shortcuts work.
     fn run_first_batch(&mut self, job: &mut Job<'a>, calibration: &mut Calibration<'a, 'b>) -> anyhow::Result<()> {
-        let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) else {
+        let Some(batch) = self.pack_cheap() else {
             return Ok(());
         };
         show_progress(&batch.experiments[0].label());
@@ -270,8 +285,8 @@ impl<'a, 'b> Search<'a, 'b> {
         let mut unfinished_calibration = Some(calibration);
         let mut other_jobs = Vec::new();
         let deadline = self.suite.deadline;
-        let overtime = Duration::from_secs(self.suite.args.reduce_seconds);
         loop {
+            // Undo the overtime that the previous lead may have been granted.
             self.suite.deadline = deadline;
             self.release_deferred(self.queue.is_empty());
 
@@ -286,24 +301,7 @@ impl<'a, 'b> Search<'a, 'b> {
             }
             self.run_batches(other_jobs.iter_mut().chain([&mut *first]).collect())?;
 
-            // A minor lead is chosen before the deadline is extended, so it must fit into the budget itself.
-            let minor_lead = self.next_lead(true);
-
-            // A search that has seen a bug must not lose it only because the machine was busy. Every lead decides the
-            // exit code as long as there is no finding, or if the findings are to be accepted.
-            let report = &self.reporter.report;
-            let is_decisive = self.suite.args.acceptance.accept || report.unsettled_leads().is_some();
-            if is_decisive || !report.findings.has_product_findings() {
-                self.suite.deadline = deadline.map(|deadline| deadline + overtime);
-            }
-
-            let mut next = self.due_lead().or(minor_lead);
-            if next.is_none() && is_decisive {
-                next = self
-                    .leads
-                    .next_unlisted(&report.findings, |duration| self.suite.has_time_for(duration));
-            }
-            let Some(index) = next else {
+            let Some(index) = self.choose_lead_with_overtime() else {
                 return Ok(());
             };
             let lead = self.leads.remove(index);
@@ -311,11 +309,35 @@ impl<'a, 'b> Search<'a, 'b> {
         }
     }
 
-    /// A lead that is worth stopping the quick runs for.
+    /// Chooses the lead to rerun once the quick runs have stopped, and extends the deadline if a lead may matter.
+    fn choose_lead_with_overtime(&mut self) -> Option<usize> {
+        // A minor lead is chosen before the deadline is extended, so it must fit into the budget itself.
+        let minor_lead = self.next_lead(true);
+
+        // A search that has seen a bug must not lose it only because the machine was busy. Every lead decides the
+        // exit code as long as there is no finding, or if the findings are to be accepted.
+        let report = &self.reporter.report;
+        let is_decisive = self.suite.args.acceptance.accept || report.unsettled_leads().is_some();
+        if is_decisive || !report.findings.has_product_findings() {
+            let overtime = Duration::from_secs(self.suite.args.reduce_seconds);
+            self.suite.deadline = self.suite.deadline.map(|deadline| deadline + overtime);
+        }
+
+        let next = self.due_lead().or(minor_lead);
+        if next.is_none() && is_decisive {
+            return self
+                .leads
+                .next_unlisted(&report.findings, |duration| self.suite.has_time_for(duration));
+        }
+        next
+    }
+
+    /// The index of a lead that is worth stopping the quick runs for.
     fn due_lead(&self) -> Option<usize> {
         self.next_lead(false)
     }
 
+    /// The index of the worst lead that fits into the remaining time. If the search `is_idle`, minor leads count too.
     fn next_lead(&self, is_idle: bool) -> Option<usize> {
         self.leads.next(&self.reporter.report.findings, is_idle, |duration| {
             self.suite.has_time_for(duration)
@@ -347,71 +369,89 @@ impl<'a, 'b> Search<'a, 'b> {
         let has_lead = self.due_lead().is_some();
         self.release_deferred(false);
 
-        // A lead waits for every job, so cheap runs can go on for as long as a costly one holds it up.
-        // Once two cheap runs are under way, a further job tries the costly faults from the start.
-        let is_early = running.len() < 2 && self.suite.has_time_for(self.costly_time);
+        let is_early = running.len() < CHEAP_JOBS && self.suite.has_time_for(self.costly_time);
+        // A lead's rerun waits until every job is idle, so cheap runs can go on while a costly one holds it up.
         let prefers_cheap = is_costly_running || (is_early && !has_lead);
-        if prefers_cheap && let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) {
+        if prefers_cheap && let Some(batch) = self.pack_cheap() {
             return Some(batch);
         }
         if has_lead {
             return None;
         }
 
-        if let Some(batch) = Batch::pack(&mut self.queue, &self.suite, true) {
+        if let Some(batch) = self.pack_any() {
             return Some(batch);
         }
         self.release_deferred(true);
+        self.pack_any()
+    }
+
+    fn pack_cheap(&mut self) -> Option<Batch> {
+        Batch::pack(&mut self.queue, &self.suite, false)
+    }
+
+    fn pack_any(&mut self) -> Option<Batch> {
         Batch::pack(&mut self.queue, &self.suite, true)
     }
 
     /// Records the results of a batch, and requeues the experiments that got none.
     ///
-    /// The first experiment always gets a result, a miss or a longer lag, which is why the search terminates.
+    /// The search terminates because, until the time runs out, the first experiment always makes progress: it gets a
+    /// result or a longer lag, or uses up one of its attempts.
     fn review(&mut self, batch: &Batch, trial: &Trial) -> anyhow::Result<()> {
-        for (index, experiment) in batch.experiments.iter().enumerate() {
-            let status = trial.results.test(&experiment.test).map(|test| test.status);
-            let part = trial.part(&experiment.test, batch.experiments.len());
-            let has_other_test_hung = trial.has_hung && !part.has_hung;
-            let is_stopped = trial.is_cut_short || has_other_test_hung;
-            let is_unfinished = status.is_none() || (status == Some(Status::Running) && is_stopped);
-            if is_unfinished && (index > 0 || trial.is_cut_short) {
-                self.queue.put_back(experiment.clone());
-                continue;
-            }
-
-            let outcome = self.outcome(experiment, &part, &self.suite.whole_suite_flags(&experiment.test));
-            if (!outcome.fails() || part.has_hung)
-                && let Some(longer) = experiment.with_longer_lag(&part.record)
-            {
-                self.queue.put_back(longer);
-                continue;
-            }
-
-            // A shortcut or another test's fault can fail a test, so a verdict that rests on the test is tried again.
-            let is_disturbed = !self.is_calibrated || batch.has_disturbed(experiment, trial, &self.suite);
-            let is_doubtful = is_unfinished || outcome.hit.is_none() || (is_disturbed && outcome.is_from_test_result());
-            if !is_doubtful || experiment.needs_real_time() {
-                self.record_outcome(experiment, &part, outcome);
-                continue;
-            }
-
-            // A test that fails without any fault probably needs an earlier test that this run left out.
-            if status == Some(Status::Failed) && part.record.faults().is_empty() && !is_disturbed {
-                self.suite.dependencies.depend_on_all_earlier(&experiment.test);
-            }
-            self.queue.put_back(Experiment {
-                misses: experiment.misses + 1,
-                ..experiment.clone()
-            });
+        for index in 0..batch.experiments.len() {
+            self.review_experiment(batch, index, trial);
         }
         self.reporter.save()
+    }
+
+    fn review_experiment(&mut self, batch: &Batch, index: usize, trial: &Trial) {
+        let experiment = &batch.experiments[index];
+        let status = trial.results.test(&experiment.test).map(|test| test.status);
+        let own_trial = trial.part(&experiment.test, batch.experiments.len());
+
+        // A test that got no chance to finish does not use up an attempt.
+        let has_other_test_hung = trial.has_hung && !own_trial.has_hung;
+        let is_stopped = trial.is_cut_short || has_other_test_hung;
+        let is_unfinished = status.is_none() || (status == Some(Status::Running) && is_stopped);
+        if is_unfinished && (index > 0 || trial.is_cut_short) {
+            self.queue.put_back(experiment.clone());
+            return;
+        }
+
+        // A stale read that already showed the write has checked nothing, so it is repeated with a longer lag.
+        let outcome = self.outcome(experiment, &own_trial, &self.suite.whole_suite_flags(&experiment.test));
+        if (!outcome.fails() || own_trial.has_hung)
+            && let Some(longer) = experiment.with_longer_lag(&own_trial.record)
+        {
+            self.queue.put_back(longer);
+            return;
+        }
+
+        // A shortcut or another test's fault can fail a test, so a verdict that rests on the test is tried again.
+        let is_disturbed = !self.is_calibrated || batch.has_disturbed(experiment, trial, &self.suite);
+        let is_inconclusive =
+            is_unfinished || outcome.hit_site.is_none() || (is_disturbed && outcome.is_from_test_result());
+        let is_last_attempt = experiment.needs_real_time();
+        if !is_inconclusive || is_last_attempt {
+            self.record_outcome(experiment, &own_trial, outcome);
+            return;
+        }
+
+        // A test that fails without any fault probably needs an earlier test that this run left out.
+        if status == Some(Status::Failed) && own_trial.record.faults().is_empty() && !is_disturbed {
+            self.suite.dependencies.depend_on_all_earlier(&experiment.test);
+        }
+        self.queue.put_back(Experiment {
+            inconclusive_runs: experiment.inconclusive_runs + 1,
+            ..experiment.clone()
+        });
     }
 
     /// Updates the coverage and the queue with the result of a quick run, and keeps a failure as a lead.
     fn record_outcome(&mut self, experiment: &Experiment, trial: &Trial, outcome: Outcome) {
         let label = experiment.label();
-        if outcome.hit.as_ref() != Some(&experiment.site) {
+        if outcome.hit_site.as_ref() != Some(&experiment.site) {
             self.reporter
                 .report
                 .coverage
@@ -426,7 +466,7 @@ impl<'a, 'b> Search<'a, 'b> {
             self.unchecked.swap_remove(index);
         }
 
-        if outcome.hit.is_some() {
+        if outcome.hit_site.is_some() {
             self.judged += 1;
             self.queue
                 .learn(experiment, outcome.finding.as_ref().map(|finding| finding.verdict));
@@ -443,9 +483,9 @@ impl<'a, 'b> Search<'a, 'b> {
                 .results
                 .test(&experiment.test)
                 .map_or(Duration::ZERO, |test| test.app_time());
-            let site = outcome.hit.as_ref().unwrap_or(&experiment.site).clone();
+            let site = outcome.hit_site.as_ref().unwrap_or(&experiment.site).clone();
             let finding = outcome.bug().cloned();
-            let run = self.reporter.report.runs.len();
+            let run_index = self.reporter.report.runs.len();
             if self.suite.args.acceptance.accept {
                 self.queue.favor(&site);
             }
@@ -454,8 +494,8 @@ impl<'a, 'b> Search<'a, 'b> {
                 finding,
                 duration,
                 site,
-                run,
-                misses: 0,
+                run_index,
+                inconclusive_reruns: 0,
             });
         }
         outcome.record(self.reporter, false);
@@ -465,7 +505,7 @@ impl<'a, 'b> Search<'a, 'b> {
     fn confirm(&mut self, job: &mut Job<'a>, lead: Lead) -> anyhow::Result<()> {
         show_progress(&lead.experiment.label());
 
-        // The report still lists a lead after an error or Ctrl-C.
+        // The lead is put back after an error or Ctrl-C, so that the report still lists it.
         let (trial, flags) = match self.rerun(job, &lead.experiment) {
             Ok(rerun) => rerun,
             Err(error) => {
@@ -486,13 +526,13 @@ impl<'a, 'b> Search<'a, 'b> {
             return Ok(());
         }
 
-        let hit = if lead.experiment.were_faults_observed(&trial.record) {
-            outcome.hit.as_ref()
+        let hit_site = if lead.experiment.were_faults_observed(&trial.record) {
+            outcome.hit_site.as_ref()
         } else {
             None
         };
         self.leads
-            .settle(lead, hit, outcome.bug().is_some(), &mut self.reporter.report);
+            .settle(lead, hit_site, outcome.bug().is_some(), &mut self.reporter.report);
         outcome.record(self.reporter, true);
         self.reporter.save()
     }
@@ -504,6 +544,7 @@ impl<'a, 'b> Search<'a, 'b> {
         Ok((trial, rerun.flags))
     }
 
+    /// Runs one experiment in real time, with only the selected tests.
     fn run_alone(&self, job: &mut Job<'a>, experiment: &Experiment, selection: Selection) -> anyhow::Result<Trial> {
         let batch = Batch {
             experiments: vec![experiment.clone()],

@@ -24,16 +24,20 @@ use crate::{
 use sundog_gateway::{fault::Kind, journal::Record};
 use sundog_terminal::say;
 
+/// The judged result of one experiment, which is one or two faults in one test.
 pub(super) struct Outcome {
     /// Where the last fault hit. `None` if the app did not meet a fault, or the run cannot be judged.
-    pub hit: Option<Site>,
+    pub hit_site: Option<Site>,
+    /// It may be only a note, or be accepted. See [`Self::bug`].
     pub finding: Option<Finding>,
+    /// The report's record of what was checked, which `record` attaches to `run`.
     check: Check,
     run: Run,
 }
 
 impl Outcome {
-    /// `trial` has no faults but the experiment's, and `flags` select its tests.
+    /// Judges an experiment. `trial` has no faults but the experiment's, and `flags` select its tests in the command
+    /// that repeats it.
     pub(crate) fn of(suite: &Suite<'_>, experiment: &Experiment, trial: &Trial, flags: &str) -> Self {
         // A run with a gap in its record gives neither a verdict nor coverage.
         let mut judgment = None;
@@ -46,7 +50,7 @@ impl Outcome {
             }
         }
 
-        let hit = last_faulted.map(Site::of);
+        let hit_site = last_faulted.map(Site::of);
         let requests = last_faulted
             .into_iter()
             .chain(judgment.as_ref().map(|judgment| judgment.request));
@@ -65,7 +69,7 @@ impl Outcome {
             advise_resending(finding, &judgment, &trial.record)
         });
 
-        let site = hit.as_ref().unwrap_or(&experiment.site);
+        let site = hit_site.as_ref().unwrap_or(&experiment.site);
         let verdict = finding
             .as_ref()
             .map(|finding| (finding.verdict, finding.site.line.clone()));
@@ -83,14 +87,15 @@ impl Outcome {
             ..Run::of(&format!("{} at {site}", check.fault), trial, printed)
         };
         Self {
-            hit,
+            hit_site,
             finding,
             check,
             run,
         }
     }
 
-    /// A difference from mainnet is not a planned fault, so it adds nothing to the coverage.
+    /// The outcome of a test that one of mainnet's differences broke. That is not a planned fault, so it adds nothing
+    /// to the coverage.
     pub(crate) fn of_breakage(suite: &Suite<'_>, breakage: Breakage) -> Self {
         let Breakage {
             label,
@@ -114,7 +119,7 @@ impl Outcome {
             ..Finding::new(verdict, site, label, cause, suite.args.strict)
         };
         Self {
-            hit: None,
+            hit_site: None,
             finding: Some(finding),
             check,
             run,
@@ -140,7 +145,7 @@ impl Outcome {
             .filter(|finding| !finding.is_note && !self.is_accepted())
     }
 
-    /// Whether the verdict comes from the test's result, as opposed to the chain and the call's.
+    /// Whether the verdict rests on the test's result, as opposed to the chain and the call's result.
     pub(crate) fn is_from_test_result(&self) -> bool {
         let verdict = self.finding.as_ref().map(|finding| finding.verdict);
         matches!(
@@ -149,6 +154,7 @@ impl Outcome {
         )
     }
 
+    /// Whether it fails the command once confirmed, because of a bug or of `--deny-warnings`.
     pub(crate) fn fails(&self) -> bool {
         self.check.is_denied || self.bug().is_some()
     }
@@ -160,12 +166,12 @@ impl Outcome {
         match &self.finding {
             Some(_) if self.is_accepted() => "accepted",
             Some(finding) => finding.verdict.name(),
-            None if self.hit.is_some() => "passed",
+            None if self.hit_site.is_some() => "passed",
             None => "not reached",
         }
     }
 
-    /// Prints a line, and adds it to the report. A failure counts only if it `is_confirmed`.
+    /// Prints a line, and adds the run to the report. A failure that is not yet confirmed is recorded as a lead.
     pub(crate) fn record(mut self, reporter: &mut Reporter<'_>, is_confirmed: bool) {
         let is_lead = self.fails() && !is_confirmed;
         let name = format!("{}{}", self.name(), if is_lead { "?" } else { "" });
@@ -175,11 +181,16 @@ impl Outcome {
         ));
 
         let report = &mut reporter.report;
-        match &self.hit {
-            Some(site) if !is_lead => report.coverage.at(site).note_tried(&self.check.fault),
-            None if self.finding.is_none() && !self.check.is_denied => return,
-            _ => {}
+        let has_nothing_to_report = self.hit_site.is_none() && self.finding.is_none() && !self.check.is_denied;
+        if has_nothing_to_report {
+            return;
         }
+
+        // A lead's fault counts as tried only once the lead is settled.
+        if !is_lead && let Some(site) = &self.hit_site {
+            report.coverage.at(site).note_tried(&self.check.fault);
+        }
+
         if is_lead {
             self.check.state = State::Lead;
         } else {
@@ -202,7 +213,8 @@ impl Outcome {
     }
 }
 
-/// It is truthful to report that a lost transaction expired, but sending it again would have landed it.
+/// Adds advice to the note of a call that sent a dropped transaction only once. The call's error is truthful, but
+/// sending the transaction again would have landed it.
 pub(super) fn advise_resending(mut finding: Finding, judgment: &Judgment<'_>, record: &Record) -> Finding {
     let Some(lost) = judgment.cause.transaction() else {
         return finding;
@@ -230,6 +242,7 @@ pub(super) fn advise_resending(mut finding: Finding, judgment: &Judgment<'_>, re
     finding
 }
 
+/// Builds the finding or note for a judgment. The judgment's own fix replaces the usual ones in `cause`.
 pub(super) fn finding_of(
     judgment: &Judgment<'_>,
     experiment: &Experiment,
@@ -246,8 +259,8 @@ pub(super) fn finding_of(
     let callers = caller.into_iter().filter(|caller| *caller != site.line).collect();
     let finding = Finding::new(judgment.verdict, site, &experiment.label(), cause, is_strict);
     Finding {
-        is_shared: judgment.is_shared,
-        is_quoted: judgment.is_quoted,
+        is_client_weakness: judgment.is_client_weakness,
+        quotes_product: judgment.quotes_product,
         callers,
         ..finding
     }

@@ -1,4 +1,7 @@
-//! Turns the calm run into experiments: each fault that applies at each of the product's call sites, then pairs.
+//! Turns the calm run, which has no faults, into experiments.
+//!
+//! An *experiment* is one or two faults at a call site of the *product*, which is the code under test. Each site gets
+//! every fault that applies to it. If the product recovers from a fault on a send, its recovery gets a second fault.
 
 use super::{
     activity::{CallRole, Follower, TestActivity},
@@ -24,11 +27,14 @@ const LAG_MARGIN: u64 = 24;
 struct Target<'a> {
     test: &'a str,
     request: &'a Event,
-    /// The transaction that its call is waiting for, whichever call has sent that.
-    send: Option<&'a Event>,
-    /// The entry line of the later call that awaits the transaction which it sends.
-    awaiter: Option<&'a str>,
+    /// The send of the transaction that its call is waiting for, whichever call made that send.
+    pending_send: Option<&'a Event>,
+    /// If it sends a transaction that a later call awaits, the line where that call enters the product.
+    awaiter_entry: Option<&'a str>,
 }
+
+/// The lines of the product through which a test reaches a site.
+type Caller = Vec<String>;
 
 /// Experiments with the same key differ only in their test, or in the caller through which they reach the site.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -39,11 +45,13 @@ struct ExperimentKey {
     has_durable_nonce: bool,
 }
 
+/// Plans each experiment once, however many tests reach its site.
 pub(crate) struct Planner<'a> {
     profile: &'a Profile,
     can_fork: bool,
-    /// The functions of the product through which each experiment is planned, and its number there.
-    callers: BTreeMap<ExperimentKey, BTreeMap<Vec<String>, usize>>,
+    /// For each key, the number of the experiment that was planned for each caller.
+    callers: BTreeMap<ExperimentKey, BTreeMap<Caller, usize>>,
+    /// The sites that the product reaches without any fault.
     calm_sites: BTreeSet<Site>,
     /// How many experiments have been planned, which is also the number of the next one.
     total: usize,
@@ -87,15 +95,17 @@ impl<'a> Planner<'a> {
         for test in tests.iter().rev() {
             self.plan_streams(&test.id, calm);
         }
+
+        // A test that expects an error is no substitute for one that does not.
         for experiment in &mut self.planned {
             experiment
                 .alternatives
-                .retain(|(test, _)| !calls_of(test).iter().any(Call::has_failed));
+                .retain(|alternative| !calls_of(&alternative.test).iter().any(Call::has_failed));
         }
         std::mem::take(&mut self.planned)
     }
 
-    /// A gRPC stream has no origin, so it goes to a test that was running when it opened.
+    /// Plans to drop the gRPC streams that opened while a test was running. A stream does not say which test opened it.
     fn plan_streams(&mut self, test: &str, calm: &Trial) {
         let is_only_test = calm.results.with_status(Status::Passed).count() == 1;
         let mut is_running = is_only_test;
@@ -106,24 +116,25 @@ impl<'a> Planner<'a> {
                 let target = Target {
                     test,
                     request,
-                    send: None,
-                    awaiter: None,
+                    pending_send: None,
+                    awaiter_entry: None,
                 };
-                self.add(target, Kind::StreamDrop, Priority::ChainCondition);
+                self.plan_fault(target, Kind::StreamDrop, Priority::ChainCondition);
             }
         }
     }
 
+    /// Plans the faults for one call's reads, and for the first send of each of its transactions that succeeded.
     fn plan_call(&mut self, test: &str, activity: &TestActivity<'_>, index: usize, writes: &Writes<'_>) {
         let role = activity.role(index);
-        let mut send = None;
+        let mut pending_send = None;
         if role == CallRole::Awaits {
-            send = activity
+            pending_send = activity
                 .followed_by(index)
                 .next_back()
                 .map(|transaction| transaction.send);
         }
-        let mut own = activity
+        let mut landed = activity
             .sent_by(index)
             .filter(|transaction| transaction.has_succeeded)
             .peekable();
@@ -132,36 +143,40 @@ impl<'a> Planner<'a> {
             let target = Target {
                 test,
                 request,
-                send,
-                awaiter: None,
+                pending_send,
+                awaiter_entry: None,
             };
             self.calm_sites.insert(Site::of(request));
             if request.transaction().is_none() {
                 self.plan_read(target, writes);
-            } else if let Some(transaction) = own.next_if(|transaction| std::ptr::eq(transaction.send, request)) {
-                let awaiter = activity
+            } else if let Some(transaction) = landed.next_if(|transaction| std::ptr::eq(transaction.send, request)) {
+                let awaiter_entry = activity
                     .awaiter(transaction)
                     .and_then(|call| activity.calls[call].entry());
                 let is_checked = matches!(role, CallRole::Confirms | CallRole::Submits(Follower::Product));
-                self.plan_send(Target { awaiter, ..target }, is_checked);
+                let target = Target {
+                    awaiter_entry,
+                    ..target
+                };
+                self.plan_send(target, is_checked);
                 // Only code that follows a transaction can be expected to notice its failure.
                 if is_checked || !transaction.mentions.is_empty() {
                     let target = Target {
-                        awaiter,
-                        send: None,
+                        pending_send: None,
                         ..target
                     };
-                    self.add(target, Kind::FailOnChain, Priority::FailedTransaction);
+                    self.plan_fault(target, Kind::FailOnChain, Priority::FailedTransaction);
                 }
-                send = Some(request);
+                pending_send = Some(request);
             }
         }
     }
 
+    /// `is_checked` says whether the product waits for the transaction's result, in this call or in a later one.
     fn plan_send(&mut self, target: Target<'_>, is_checked: bool) {
-        self.add(target, Kind::GatewayTimeout, Priority::UnknownOutcome);
+        self.plan_fault(target, Kind::GatewayTimeout, Priority::UnknownOutcome);
         for kind in [Kind::Drop, Kind::Unbundled, Kind::LostAuction] {
-            self.add(target, kind, Priority::LostTransaction);
+            self.plan_fault(target, kind, Priority::LostTransaction);
         }
 
         let contents = &target.request.contents;
@@ -179,19 +194,19 @@ impl<'a> Planner<'a> {
         ];
         for (kind, applies) in conditions {
             if applies {
-                self.add(target, kind, Priority::ChainCondition);
+                self.plan_fault(target, kind, Priority::ChainCondition);
             }
         }
 
-        self.add(target, Kind::LostResponse, Priority::Transport);
-        self.add(target, Kind::RateLimit, Priority::Transport);
-        self.add(target, Kind::Stale, Priority::Transport);
-        self.add(target, Kind::BadGateway, Priority::Variant);
+        self.plan_fault(target, Kind::LostResponse, Priority::Transport);
+        self.plan_fault(target, Kind::RateLimit, Priority::Transport);
+        self.plan_fault(target, Kind::Stale, Priority::Transport);
+        self.plan_fault(target, Kind::BadGateway, Priority::Variant);
         self.plan_variants(target);
     }
 
     fn plan_read(&mut self, target: Target<'_>, writes: &Writes<'_>) {
-        let is_confirming = target.send.is_some();
+        let is_confirming = target.pending_send.is_some();
         let while_confirming_or = |priority| {
             if is_confirming {
                 Priority::Confirmation
@@ -199,10 +214,11 @@ impl<'a> Planner<'a> {
                 priority
             }
         };
-        self.add(target, Kind::RateLimit, while_confirming_or(Priority::Transport));
+        self.plan_fault(target, Kind::RateLimit, while_confirming_or(Priority::Transport));
         // web3.js retries after a rate limit by itself, so only another error reaches the code that waits.
-        self.add(target, Kind::BadGateway, while_confirming_or(Priority::Variant));
+        self.plan_fault(target, Kind::BadGateway, while_confirming_or(Priority::Variant));
 
+        // A stale read is most promising if it can hide a write of the same test.
         let own_write = writes
             .last_seen_by(target.request, None)
             .filter(|write| write.test == target.test);
@@ -214,42 +230,43 @@ impl<'a> Planner<'a> {
         if let Some(write) = own_write
             && let Some(stale) = self.fault(target.request, Kind::Stale)
         {
-            self.push(target, vec![write.hidden_by(stale)], priority, None);
+            self.plan_experiment(target, vec![write.hidden_by(stale)], priority, None);
         } else {
-            self.add(target, Kind::Stale, Priority::Transport);
+            self.plan_fault(target, Kind::Stale, Priority::Transport);
         }
 
         // To a call whose transaction was lost, an older state of its account can look like a change.
-        if let Some(send) = target.send
+        if let Some(send) = target.pending_send
             && let Some(write) = writes.last_seen_by(target.request, Some(send))
             && let Some(drop) = self.fault(send, Kind::Drop)
             && let Some(stale) = self.fault(target.request, Kind::Stale)
         {
-            let after = if write.test == target.test {
+            let earlier_writer = if write.test == target.test {
                 None
             } else {
                 Some(write.test)
             };
-            self.push(
+            self.plan_experiment(
                 target,
                 vec![drop, write.hidden_by(stale)],
                 Priority::FalseEvidence,
-                after,
+                earlier_writer,
             );
         }
 
-        self.add(target, Kind::Silence, Priority::LostNotification);
+        self.plan_fault(target, Kind::Silence, Priority::LostNotification);
         for kind in [Kind::Strangers, Kind::Skip, Kind::Disconnect] {
-            self.add(target, kind, Priority::ChainCondition);
+            self.plan_fault(target, kind, Priority::ChainCondition);
         }
         self.plan_variants(target);
     }
 
+    /// Plans the low-priority faults that apply to sends and reads alike.
     fn plan_variants(&mut self, target: Target<'_>) {
         for kind in [Kind::Quota, Kind::Slow] {
-            self.add(target, kind, Priority::Variant);
+            self.plan_fault(target, kind, Priority::Variant);
         }
-        self.add(target, Kind::Hang, Priority::Lengthy);
+        self.plan_fault(target, Kind::Hang, Priority::Lengthy);
     }
 
     /// Plans a second fault for each request with which the product recovered from a fault on a send.
@@ -289,12 +306,12 @@ impl<'a> Planner<'a> {
                 let target = Target {
                     test: &first.test,
                     request,
-                    send: Some(send),
-                    awaiter: None,
+                    pending_send: Some(send),
+                    awaiter_entry: None,
                 };
                 for kind in [Kind::Stale, Kind::RateLimit] {
                     if let Some(second) = self.fault(request, kind) {
-                        self.push(target, vec![fault.clone(), second], priority, None);
+                        self.plan_experiment(target, vec![fault.clone(), second], priority, None);
                     }
                 }
             }
@@ -302,7 +319,8 @@ impl<'a> Planner<'a> {
         std::mem::take(&mut self.planned)
     }
 
-    /// A fault on a request, if it applies and the profile has it. In a batch, it hits only that member if it can.
+    /// A fault on a request, if it applies and the profile has it. In a JSON-RPC batch, it hits only that request if it
+    /// can.
     fn fault(&self, request: &Event, kind: Kind) -> Option<Fault> {
         let whole = Fault::new(kind, self.profile.longest(kind)?, request.position.clone()?);
         let mut member = whole.clone();
@@ -310,14 +328,21 @@ impl<'a> Planner<'a> {
         [member, whole].into_iter().find(Fault::is_valid)
     }
 
-    fn add(&mut self, target: Target<'_>, kind: Kind, priority: Priority) {
+    /// Plans an experiment with a single fault, if that applies to the target.
+    fn plan_fault(&mut self, target: Target<'_>, kind: Kind, priority: Priority) {
         if let Some(fault) = self.fault(target.request, kind) {
-            self.push(target, vec![fault], priority, None);
+            self.plan_experiment(target, vec![fault], priority, None);
         }
     }
 
     /// Plans an experiment. If the same caller already has it, this test becomes an alternative for that one.
-    fn push(&mut self, target: Target<'_>, faults: Vec<Fault>, priority: Priority, after: Option<&str>) {
+    fn plan_experiment(
+        &mut self,
+        target: Target<'_>,
+        faults: Vec<Fault>,
+        priority: Priority,
+        earlier_writer: Option<&str>,
+    ) {
         if self.total == EXPERIMENTS_MAX {
             return;
         }
@@ -328,11 +353,16 @@ impl<'a> Planner<'a> {
             .and_then(|origin| origin.client.as_ref().or(origin.transport.as_ref()))
             .unwrap_or(&site.line)
             .clone();
-        let follows_send = target.send.is_some();
+        let follows_send = target.pending_send.is_some();
         let entry = origin.and_then(|origin| origin.entry.as_deref());
-        let entries: Vec<String> = entry.into_iter().chain(target.awaiter).map(str::to_owned).collect();
+        let entries: Vec<String> = entry
+            .into_iter()
+            .chain(target.awaiter_entry)
+            .map(str::to_owned)
+            .collect();
 
-        // A wait may use one helper in several places, and handle its errors in only some.
+        // Code that waits for a transaction may call one helper from several lines, and handle its errors on only some
+        // of them. Each such line counts as another caller.
         let mut caller = entries.clone();
         if follows_send && let Some(origin) = origin {
             caller.extend(origin.via.clone());
@@ -343,7 +373,7 @@ impl<'a> Planner<'a> {
             entries,
             site: site.clone(),
             test: target.test.to_owned(),
-            after: after.map(str::to_owned),
+            earlier_writer: earlier_writer.map(str::to_owned),
             faults,
             library,
             follows_send,
@@ -351,7 +381,7 @@ impl<'a> Planner<'a> {
         };
 
         let has_durable_nonce = target.request.contents.has_durable_nonce
-            || target.send.is_some_and(|send| send.contents.has_durable_nonce);
+            || target.pending_send.is_some_and(|send| send.contents.has_durable_nonce);
         let key = ExperimentKey {
             site,
             label: experiment.label(),
@@ -369,13 +399,10 @@ impl<'a> Planner<'a> {
         }
 
         if !callers.is_empty() {
-            // Callers of a shared helper handle its errors in their own ways, which matters most around a send.
-            experiment.priority = match priority {
-                _ if priority < Priority::OtherCaller => Priority::OtherCaller,
-                Priority::ChainCondition => Priority::Transport,
-                Priority::Transport => Priority::Variant,
-                _ => return,
+            let Some(lower) = priority_for_further_caller(priority) else {
+                return;
             };
+            experiment.priority = lower;
         }
         callers.insert(caller, self.total);
         self.total += 1;
@@ -383,8 +410,26 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// The product's landed transactions, by signature and by each account that they wrote.
-struct Writes<'a>(BTreeMap<&'a str, Vec<(&'a Event, u64)>>);
+/// The priority of an experiment that is already planned through another caller. `None` if it is not worth repeating.
+///
+/// Callers of a shared helper handle its errors in their own ways, which matters most around a send.
+fn priority_for_further_caller(priority: Priority) -> Option<Priority> {
+    match priority {
+        _ if priority < Priority::OtherCaller => Some(Priority::OtherCaller),
+        Priority::ChainCondition => Some(Priority::Transport),
+        Priority::Transport => Some(Priority::Variant),
+        _ => None,
+    }
+}
+
+/// A run's landed transactions, by signature and by each account that they wrote.
+struct Writes<'a>(BTreeMap<&'a str, Vec<LandedSend<'a>>>);
+
+struct LandedSend<'a> {
+    send: &'a Event,
+    /// The slot in which its transaction landed.
+    slot: u64,
+}
 
 /// A write that a read reflects.
 #[derive(Clone, Copy)]
@@ -412,13 +457,17 @@ impl<'a> Writes<'a> {
                 continue;
             };
             for subject in transaction.writes.iter().chain([&transaction.signature]) {
-                writes.entry(subject).or_default().push((event, landing.slot));
+                writes.entry(subject).or_default().push(LandedSend {
+                    send: event,
+                    slot: landing.slot,
+                });
             }
         }
         Self(writes)
     }
 
-    /// The newest write that a read saw, of those sent before `before`, if the product made it and a lag can hide it.
+    /// The newest write that `read` saw, if the product made it and a lag can hide it. Only the writes that were sent
+    /// before the request `before` count, which by default is the read itself.
     fn last_seen_by(&self, read: &Event, before: Option<&Event>) -> Option<Write<'a>> {
         for fact in &read.facts {
             let (subject, as_of) = match fact {
@@ -432,8 +481,8 @@ impl<'a> Writes<'a> {
             let Some(writes) = self.0.get(subject.as_str()) else {
                 continue;
             };
-            let earlier = writes.partition_point(|(send, _)| send.began < before.unwrap_or(read).began);
-            if let Some((send, slot)) = writes[..earlier].iter().rfind(|(_, slot)| *slot <= as_of)
+            let earlier = writes.partition_point(|write| write.send.began < before.unwrap_or(read).began);
+            if let Some(LandedSend { send, slot }) = writes[..earlier].iter().rfind(|write| write.slot <= as_of)
                 && let Some(test) = send.origin.as_deref().and_then(|origin| origin.product_test())
                 && as_of - slot + LAG_MARGIN <= u64::from(LAG_MAX)
             {

@@ -1,4 +1,6 @@
 //! Orders the experiments, so that the time goes to different bugs.
+//!
+//! An *experiment* is one or two faults at one call site, and its *label* is the names of those faults.
 
 use super::experiment::{Experiment, Priority};
 use crate::report::{coverage::Site, findings::Verdict};
@@ -10,7 +12,7 @@ const PREDICTABLE_RESULTS: usize = 2;
 /// The coarse order of the experiments, earliest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Round {
-    /// Its site has a finding that is to be accepted, and the entry should have all the faults that lead to that.
+    /// Its site has a finding that `--accept` will record, and that entry should list every fault that leads to it.
     Related,
     /// No site has had this kind of fault yet.
     FirstOfKind,
@@ -20,6 +22,16 @@ enum Round {
     Predictable,
     /// A repeat that no shortcut helps, and that costs as much as dozens of the others.
     Costly,
+}
+
+/// The sort key of an experiment. The fields are compared in turn, and the lowest goes first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    round: Round,
+    is_costly: bool,
+    priority: Priority,
+    times_taken: usize,
+    is_on_read: bool,
 }
 
 /// Experiments with the same key are expected to give the same result.
@@ -42,14 +54,16 @@ impl ResultKey {
     }
 }
 
-/// The planner's limit bounds its collections.
+/// The experiments that are still to run, and what the results so far say about their order. The planner's limit on
+/// experiments bounds its collections.
 #[derive(Default)]
 pub(super) struct Queue {
     waiting: Vec<Experiment>,
-    /// How often each kind of fault has been taken.
+    /// How many experiments with each label have been taken.
     taken: BTreeMap<String, usize>,
-    /// How often each verdict has occurred.
+    /// How often each verdict has occurred. `None` is a pass.
     results: BTreeMap<ResultKey, BTreeMap<Option<Verdict>, usize>>,
+    /// The sites whose experiments go first.
     favored: BTreeSet<Site>,
 }
 
@@ -62,7 +76,7 @@ impl Queue {
         self.waiting.is_empty()
     }
 
-    /// Returns an experiment that got no result.
+    /// Requeues an experiment that got no result.
     pub(crate) fn put_back(&mut self, experiment: Experiment) {
         self.taken.entry(experiment.label()).and_modify(|count| *count -= 1);
         self.waiting.push(experiment);
@@ -73,20 +87,22 @@ impl Queue {
         self.favored.insert(site.clone());
     }
 
+    /// Counts an experiment's verdict, so that experiments with a predictable result can go later.
     pub(crate) fn learn(&mut self, experiment: &Experiment, verdict: Option<Verdict>) {
         let counts = self.results.entry(ResultKey::of(experiment)).or_default();
         *counts.entry(verdict).or_default() += 1;
     }
 
-    /// Removes the most promising experiment that fits. A fault is first tried at its likeliest site.
+    /// Removes the most promising experiment that `fits`, which may move it to one of its alternative tests.
     pub(crate) fn take(&mut self, fits: impl Fn(&Experiment) -> bool) -> Option<Experiment> {
         let mut order: Vec<usize> = (0..self.waiting.len()).collect();
         order.sort_by_cached_key(|index| self.rank(&self.waiting[*index]));
 
-        let mut likeliest = BTreeMap::new();
+        // A fault's first try must have its best priority. If that does not fit, the fault waits for another run.
+        let mut best_priorities = BTreeMap::new();
         let index = order.into_iter().find(|index| {
             let experiment = &self.waiting[*index];
-            let best = *likeliest.entry(experiment.label()).or_insert(experiment.priority);
+            let best = *best_priorities.entry(experiment.label()).or_insert(experiment.priority);
             let is_due = experiment.priority == best || self.round(experiment) != Round::FirstOfKind;
             is_due && self.waiting[*index].fit(&fits)
         })?;
@@ -116,16 +132,14 @@ impl Queue {
         }
     }
 
-    /// The sort key of an experiment. Lower goes first.
-    fn rank(&self, experiment: &Experiment) -> (Round, bool, Priority, usize, bool) {
-        let is_on_read = !experiment.faults[0].trigger.is_first_send();
-        (
-            self.round(experiment),
-            experiment.is_costly(),
-            experiment.priority,
-            self.times_taken(experiment),
-            is_on_read,
-        )
+    fn rank(&self, experiment: &Experiment) -> Rank {
+        Rank {
+            round: self.round(experiment),
+            is_costly: experiment.is_costly(),
+            priority: experiment.priority,
+            times_taken: self.times_taken(experiment),
+            is_on_read: !experiment.faults[0].trigger.is_first_send(),
+        }
     }
 }
 

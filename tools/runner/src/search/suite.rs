@@ -19,12 +19,15 @@ const CALM_TIME_MARGIN: Duration = Duration::from_secs(15);
 /// The least time that a `hang` needs.
 const HANG_TIME: Duration = Duration::from_secs(40);
 
+/// The user's test suite, as the search sees it.
 pub(super) struct Suite<'a> {
     pub args: &'a TestArgs,
+    /// The first run, which had no faults. Every other run is compared with it.
     pub calm: &'a Trial,
     pub dependencies: Dependencies<'a>,
-    /// The tests that are not known to fail on an instant chain.
+    /// The passing tests that are not known to fail on an instant chain, which confirms every transaction at once.
     pub quick_tests: BTreeSet<&'a str>,
+    /// When the search's budget runs out.
     pub deadline: Option<Instant>,
 }
 
@@ -62,6 +65,7 @@ impl<'a> Suite<'a> {
             .is_none_or(|deadline| Instant::now() + duration < deadline)
     }
 
+    /// The time that must be left for an experiment to be worth starting.
     pub(crate) fn least_time(&self, experiment: &Experiment) -> Duration {
         if experiment.has_any(&[Kind::Hang]) {
             HANG_TIME
@@ -70,6 +74,7 @@ impl<'a> Suite<'a> {
         }
     }
 
+    /// How long a test took in the calm run.
     pub(crate) fn calm_time(&self, test: &str) -> Duration {
         self.calm
             .results
@@ -77,6 +82,7 @@ impl<'a> Suite<'a> {
             .map_or(Duration::ZERO, |test| test.duration)
     }
 
+    /// The fastest speed that both the experiment's faults and its test allow.
     pub(crate) fn speed_for(&self, experiment: &Experiment) -> Speed {
         if experiment.needs_real_time() || !self.quick_tests.contains(experiment.test.as_str()) {
             Speed::RealTime
@@ -126,7 +132,7 @@ impl<'a> Suite<'a> {
     /// Selects a test alone if it passes alone with the same effects, and otherwise with all tests before it.
     pub(crate) fn isolate(&self, experiment: &Experiment, job: &mut Job<'_>) -> anyhow::Result<Rerun> {
         let id = experiment.test.as_str();
-        let in_order: Vec<&str> = experiment.after.as_deref().into_iter().chain([id]).collect();
+        let in_order: Vec<&str> = experiment.earlier_writer.as_deref().into_iter().chain([id]).collect();
         let mut ids: BTreeSet<&str> = in_order.iter().copied().collect();
         let earlier = self.dependencies.earlier(id);
 
@@ -160,7 +166,7 @@ impl<'a> Suite<'a> {
     }
 
     fn test_flag(&self, id: &str) -> String {
-        // With --test, the calm run has not seen the other tests' names.
+        // With --test, the calm run has not seen the other tests' names, so a short name might not be unique.
         let name = if self.args.test.is_empty() {
             self.calm.results.short_name(id)
         } else {

@@ -42,7 +42,17 @@ struct Script {
     transactions: u32,
 }
 
-/// Reads steps such as `pay 5 drop lost, status, return, pass`. Numbers are the amounts of a transaction's transfers.
+/// Builds a run from steps such as `pay 5 drop lost, status, return, pass`. A step's first word says what happens:
+///
+/// - `return` and `throw` end a call into the product. A word such as `result.ok=true` is a field of its result.
+/// - `pass`, `fail` and `crash` end a test. `fail` is a failed assertion, and `crash` is any other error.
+/// - `wait` makes the run hang, and `bundled` turns the sends into a bundle with a tip.
+/// - Any other word is a request, such as `pay`, `status` or `read`.
+///
+/// After a request, a number is the amount of a transfer, and a fault's name injects that fault. `lost` and `failed`
+/// say what became of the transaction. `by-test` means that the test's own code made the request, `stock` that a stock
+/// client did, and `late` that its call had returned. `@LINE` is its site, and `in:NAME` the function that the test
+/// called.
 pub(super) fn run(text: &str) -> Trial {
     let mut script = Script::default();
     script.report(&json!({"event": "start", "test": "t0"}));
@@ -358,7 +368,7 @@ fn a_lost_send_is_paired_with_a_lag_that_reaches_an_earlier_tests_write() {
         .iter()
         .find(|experiment| experiment.label() == "drop+stale")
         .expect("planned");
-    assert_eq!((pair.after.as_deref(), pair.test.as_str()), (Some("t0"), "t1"));
+    assert_eq!((pair.earlier_writer.as_deref(), pair.test.as_str()), (Some("t0"), "t1"));
     assert_eq!(pair.faults[1].to_string(), "stale-27@getAccountInfo:1.1");
 }
 
@@ -492,8 +502,8 @@ pub(super) fn lead(calm: &str, faulted: &str) -> Lead {
         finding,
         duration: Duration::ZERO,
         site: Site::default(),
-        run: 0,
-        misses: 0,
+        run_index: 0,
+        inconclusive_reruns: 0,
     }
 }
 

@@ -1,4 +1,6 @@
 //! Names the difference between mainnet and the test validator that broke a test.
+//!
+//! The differences are mainnet's rent, consensus and blockhash lifetime. None of these runs has faults.
 
 use crate::{
     attach::results::Status,
@@ -25,7 +27,8 @@ pub(in crate::search) struct Breakage {
     pub trial: Trial,
 }
 
-/// `suspects` did not pass a quick run like mainnet, but a shortcut may have caused that too.
+/// Finds the difference that broke each of `suspects`. They failed a quick run with all differences, but one of that
+/// run's shortcuts may be the cause instead.
 pub(super) fn diagnose<'b>(
     suite: &Suite<'b>,
     job: &mut Job<'_>,
@@ -54,46 +57,56 @@ pub(super) fn diagnose<'b>(
     }
     broken
         .into_iter()
-        .map(|(difference, test, trial)| Breakage::of(suite, difference, test, trial))
+        .map(|broken| Breakage::of(suite, broken.difference, broken.test, broken.trial))
         .collect()
 }
 
 /// Runs the tests with these differences. `None` if the time has run out.
 type Attempt<'a> = dyn FnMut(&[Difference]) -> anyhow::Result<Option<Trial>> + 'a;
-type Broken<'b> = Vec<(Difference, &'b str, Trial)>;
+
+/// A test that fails with one difference alone, and its part of the run that showed it.
+struct BrokenTest<'b> {
+    difference: Difference,
+    test: &'b str,
+    trial: Trial,
+}
 
 /// Blames a difference only for a test that fails with all of them, passes with none, and fails with that one alone.
 /// Also returns the tests whose failure is still unexplained.
 fn isolate<'b>(
-    mut open: BTreeSet<&'b str>,
+    mut unexplained: BTreeSet<&'b str>,
     attempt: &mut Attempt<'_>,
-) -> anyhow::Result<(Broken<'b>, BTreeSet<&'b str>)> {
+) -> anyhow::Result<(Vec<BrokenTest<'b>>, BTreeSet<&'b str>)> {
     let mut broken = Vec::new();
     let Some(with_all) = attempt(&Difference::ALL)? else {
-        return Ok((broken, open));
+        return Ok((broken, unexplained));
     };
-    open.retain(|id| has_broken(&with_all, id));
-    if open.is_empty() {
-        return Ok((broken, open));
+    unexplained.retain(|id| has_broken(&with_all, id));
+    if unexplained.is_empty() {
+        return Ok((broken, unexplained));
     }
     let Some(with_none) = attempt(&[])? else {
-        return Ok((broken, open));
+        return Ok((broken, unexplained));
     };
-    open.retain(|id| with_none.has_passed(id));
+    unexplained.retain(|id| with_none.has_passed(id));
 
     for difference in Difference::ALL {
-        if open.is_empty() {
+        if unexplained.is_empty() {
             break;
         }
         let Some(trial) = attempt(&[difference])? else { break };
-        for id in open.extract_if(.., |id| has_broken(&trial, id)) {
-            broken.push((difference, id, trial.part(id, trial.results.tests.len())));
+        for id in unexplained.extract_if(.., |id| has_broken(&trial, id)) {
+            broken.push(BrokenTest {
+                difference,
+                test: id,
+                trial: trial.part(id, trial.results.tests.len()),
+            });
         }
     }
-    Ok((broken, open))
+    Ok((broken, unexplained))
 }
 
-/// A test that never started was broken by its hooks, unless an earlier test hung.
+/// Whether a test failed in a run. One that never started was broken by its hooks, unless an earlier test hung.
 fn has_broken(trial: &Trial, id: &str) -> bool {
     trial
         .results
@@ -103,7 +116,7 @@ fn has_broken(trial: &Trial, id: &str) -> bool {
 
 impl Breakage {
     fn of(suite: &Suite<'_>, difference: Difference, test: &str, trial: Trial) -> anyhow::Result<Self> {
-        let (verdict, site, what) = blame(suite.calm, &trial, test);
+        let Blame { verdict, site, detail } = blame(suite.calm, &trial, test);
         let fix = match difference {
             Difference::Rent if verdict == Verdict::TestFailed => {
                 "the test seems to pin the old rent; compare with getMinimumBalanceForRentExemption instead"
@@ -113,17 +126,17 @@ impl Breakage {
             Difference::BlockhashLifetime => "fetch the blockhash just before signing, and go by lastValidBlockHeight",
         };
         let given = &suite.args.localnet;
-        let users_slot = if given.sets_slots {
+        let custom_slot_time = if given.sets_slots {
             Some(FlagLine::parse(&given.words)?.slot_time()?)
         } else {
             None
         };
-        let cluster = difference.flags(users_slot)?.join(" ");
+        let cluster = difference.flags(custom_slot_time)?.join(" ");
         let repeat = suite.args.repeat_line(&format!(
             "--conditions calm {} {cluster}",
             suite.whole_suite_flags(test)
         ));
-        let result = Line::Result(format!("with {}, {what}", difference.describe()?));
+        let result = Line::Result(format!("with {}, {detail}", difference.describe()?));
         let cause = Cause::new(test, [result, Line::Fix(fix.to_owned()), repeat]);
         Ok(Self {
             label: difference.label(),
@@ -135,8 +148,16 @@ impl Breakage {
     }
 }
 
-/// The product is at fault only if a call fails that succeeds in the calm run. Other values may rightly differ.
-fn blame(calm: &Trial, trial: &Trial, id: &str) -> (Verdict, Site, String) {
+/// Whether the product or only its test is to blame for a failure, and where.
+struct Blame {
+    verdict: Verdict,
+    site: Site,
+    detail: String,
+}
+
+/// Blames the product only if a call fails that succeeds in the calm run. A call may rightly return a different value,
+/// such as mainnet's rent.
+fn blame(calm: &Trial, trial: &Trial, id: &str) -> Blame {
     let [calm_calls, calls] = [calm, trial].map(|run| Call::by_test(run).remove(id).unwrap_or_default());
     for (index, call) in calls.iter().enumerate() {
         let has_succeeded = |calm: usize| calm_calls[calm].result.is_some() && !calm_calls[calm].has_failed();
@@ -146,16 +167,16 @@ fn blame(calm: &Trial, trial: &Trial, id: &str) -> (Verdict, Site, String) {
                 .and_then(|result| result.error.as_deref())
                 .unwrap_or("no message");
             let site = Site::of(call.last_send().unwrap_or(call.requests[call.requests.len() - 1]));
-            return (
-                Verdict::FailedOnValidData,
+            return Blame {
+                verdict: Verdict::FailedOnValidData,
                 site,
-                format!("the call failed with: {}", first_line(error)),
-            );
+                detail: format!("the call failed with: {}", first_line(error)),
+            };
         }
     }
 
     let error = trial.results.test(id).and_then(|test| test.error.as_deref());
-    let what = match error {
+    let detail = match error {
         Some(error) => format!("the test failed with: {}", first_line(error)),
         None => "the test did not finish".to_owned(),
     };
@@ -163,7 +184,11 @@ fn blame(calm: &Trial, trial: &Trial, id: &str) -> (Verdict, Site, String) {
         line: id.to_owned(),
         method: "(test)".to_owned(),
     };
-    (Verdict::TestFailed, site, what)
+    Blame {
+        verdict: Verdict::TestFailed,
+        site,
+        detail,
+    }
 }
 
 #[cfg(test)]
@@ -192,27 +217,24 @@ mod tests {
     #[test]
     fn a_difference_is_named_only_if_it_alone_breaks_the_test() {
         let tests = BTreeSet::from(["rent", "blockhash", "two at once", "a shortcut", "running alone"]);
-        let (broken, open) =
+        let (broken, unexplained) =
             isolate(tests.clone(), &mut |differences| Ok(Some(run_of(differences)))).expect("no error");
-        let named: Vec<_> = broken
-            .iter()
-            .map(|(difference, test, _)| (*difference, *test))
-            .collect();
+        let named: Vec<_> = broken.iter().map(|broken| (broken.difference, broken.test)).collect();
         assert_eq!(
             named,
             [(Difference::Rent, "rent"), (Difference::BlockhashLifetime, "blockhash")]
         );
-        assert_eq!(open, ["two at once"].into());
+        assert_eq!(unexplained, ["two at once"].into());
 
-        let (broken, open) = isolate(tests.clone(), &mut |_| Ok(None)).expect("no error");
-        assert!(broken.is_empty() && open == tests);
+        let (broken, unexplained) = isolate(tests.clone(), &mut |_| Ok(None)).expect("no error");
+        assert!(broken.is_empty() && unexplained == tests);
     }
 
     #[test]
     fn a_test_that_pins_a_value_gets_a_note_and_a_call_that_fails_is_a_finding() {
         let paid = Payment::returning("result.rent=number");
         let calm = trial_of(std::slice::from_ref(&paid), "passed");
-        let verdict = |payment: Payment| blame(&calm, &trial_of(&[payment], "failed"), "pays").0;
+        let verdict = |payment: Payment| blame(&calm, &trial_of(&[payment], "failed"), "pays").verdict;
         assert_eq!(
             verdict(Payment {
                 error: Some("insufficient lamports"),

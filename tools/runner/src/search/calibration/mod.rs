@@ -1,6 +1,8 @@
 //! Finds out, without faults, which shortcuts a suite tolerates, and whether it passes on today's mainnet.
 //!
-//! The first calm run takes every shortcut and is like mainnet, so a suite that passes it needs no other.
+//! The shortcuts are an instant chain, which confirms at once, and skipping the time that a test only waits. A run
+//! *like mainnet* has mainnet's rent, consensus and blockhash lifetime. The first calibration run takes every shortcut
+//! and is like mainnet, so a suite that passes it needs no other.
 
 mod mainnet;
 
@@ -16,11 +18,14 @@ use std::{collections::BTreeSet, time::Duration};
 use sundog_reports::queries::text::counted;
 use sundog_terminal::tell;
 
+/// What the runs without faults have shown so far. A *job* makes one run at a time, so several jobs are several copies
+/// of the suite.
 pub(super) struct Calibration<'a, 'b> {
     /// The jobs apart from the first.
-    others: Vec<Job<'a>>,
-    /// The tests that passed a calm run, beside another run if there are several jobs.
-    passed: Option<BTreeSet<&'b str>>,
+    other_jobs: Vec<Job<'a>>,
+    /// The tests that passed with shortcuts, and beside another run if there are several jobs. `None` until a run has
+    /// shown that.
+    tolerant_tests: Option<BTreeSet<&'b str>>,
     /// The tests that did not pass the run like mainnet, once it has been made.
     mainnet_suspects: Option<BTreeSet<&'b str>>,
     /// Whether every test passed that run.
@@ -33,7 +38,7 @@ impl<'a, 'b> Calibration<'a, 'b> {
     pub(crate) fn new(suite: &Suite<'b>, first: &Job<'a>) -> anyhow::Result<Self> {
         // Copies of a suite can reach each other's files and databases anywhere, so only the user can allow several.
         let jobs = suite.args.jobs.unwrap_or(1);
-        let mut others = Vec::new();
+        let mut other_jobs = Vec::new();
         if jobs > 1 && !first.can_have_siblings() {
             tell("the suite starts its own validator, so it gets one job");
         } else if jobs > 1 && suite.calm.results.uses_uvloop {
@@ -43,19 +48,19 @@ impl<'a, 'b> Calibration<'a, 'b> {
                 "up to {jobs} copies of the suite will run at once, and share its files and databases"
             ));
             for _ in 1..jobs {
-                others.push(first.sibling()?);
+                other_jobs.push(first.sibling()?);
             }
         }
         Ok(Self {
-            others,
-            passed: None,
+            other_jobs,
+            tolerant_tests: None,
             mainnet_suspects: None,
             passes_like_mainnet: false,
             error: None,
         })
     }
 
-    /// Makes a run on the first job, and a calm one beside it if there is a second job.
+    /// Runs `setup` on the first job, and returns that run. A second job, if there is one, calibrates at the same time.
     pub(crate) fn run_beside_calm_run(
         &mut self,
         suite: &Suite<'b>,
@@ -69,26 +74,26 @@ impl<'a, 'b> Calibration<'a, 'b> {
             &[]
         };
 
-        let (own, beside) = std::thread::scope(|scope| {
-            let second_job = self.others.first_mut();
+        let (trial, calm_trial) = std::thread::scope(|scope| {
+            let second_job = self.other_jobs.first_mut();
             let thread = second_job.map(|job| scope.spawn(|| job.run(&calm, differences)));
-            let own = first.run(setup, &[]);
-            let beside = thread.map(|thread| thread.join().expect("a job does not panic"));
-            (own, beside)
+            let trial = first.run(setup, &[]);
+            let calm_trial = thread.map(|thread| thread.join().expect("a job does not panic"));
+            (trial, calm_trial)
         });
-        let own = self.tolerate_error(first, own)?;
-        let Some(beside) = beside else { return Ok(own) };
-        let beside = self.tolerate_error(first, beside)?;
+        let trial = self.tolerate_error(first, trial)?;
+        let Some(calm_trial) = calm_trial else { return Ok(trial) };
+        let calm_trial = self.tolerate_error(first, calm_trial)?;
 
         // The calm run proves nothing if it took a port or a file from the other run, which then missed its faults.
-        let is_fair = own.record.faults().len() >= setup.watched.len() || setup.plan.kinds().is_empty();
+        let is_undisturbed = trial.record.faults().len() >= setup.watched.len() || setup.plan.kinds().is_empty();
         let passed = if differences.is_empty() {
-            Some(suite.unchanged_in(&beside))
+            Some(suite.unchanged_in(&calm_trial))
         } else {
-            self.note_mainnet(suite, &beside)
+            self.note_mainnet(suite, &calm_trial)
         };
-        self.passed = if is_fair { passed } else { None };
-        Ok(own)
+        self.tolerant_tests = if is_undisturbed { passed } else { None };
+        Ok(trial)
     }
 
     /// Records the run like mainnet, and returns the tests that tolerate the shortcuts.
@@ -120,11 +125,12 @@ impl<'a, 'b> Calibration<'a, 'b> {
             let trial = self.tolerate_error(first, trial)?;
             let passed = self.note_mainnet(suite, &trial);
             // With several jobs, the tests must also pass side by side.
-            self.passed = if self.others.is_empty() { passed } else { None };
+            self.tolerant_tests = if self.other_jobs.is_empty() { passed } else { None };
         }
 
         let mut suspects = self.mainnet_suspects.replace(BTreeSet::new()).unwrap_or_default();
-        // On a busy machine, the quick run's chain falls behind the clock, and its blockhashes last too long.
+        // If the app holds a blockhash for longer than mainnet allows, a pass in the quick run proves nothing. On a
+        // busy machine, that run's chain falls behind the clock, so its blockhashes last too long.
         if suite.calm.record.blockhash_held > mainnet_blockhash_time()? {
             suspects = suite.quick_tests.clone();
             self.passes_like_mainnet = false;
@@ -142,17 +148,18 @@ impl<'a, 'b> Calibration<'a, 'b> {
         }
     }
 
-    /// Narrows the suite's quick tests, and returns the further jobs that can run beside `first`.
+    /// Narrows the suite's quick tests to those that tolerate the shortcuts, and returns the further jobs that can run
+    /// beside `first`.
     pub(crate) fn finish(mut self, suite: &mut Suite<'b>, first: &mut Job<'a>) -> anyhow::Result<Vec<Job<'a>>> {
         show_progress("quick");
         let all = suite.quick_tests.clone();
         let calm = suite.calm_setup(&all, Speed::Instant);
         let mut passed = all.clone();
-        if self.passed.is_none() && suite.has_time_for(Duration::ZERO) {
+        if self.tolerant_tests.is_none() && suite.has_time_for(Duration::ZERO) {
             self.error = None;
             passed = suite.unchanged_in(&self.run_beside_calm_run(suite, first, &calm)?);
         }
-        if let Some(side_by_side) = &self.passed {
+        if let Some(side_by_side) = &self.tolerant_tests {
             passed = &passed & side_by_side;
         }
 
@@ -161,7 +168,7 @@ impl<'a, 'b> Calibration<'a, 'b> {
         }
 
         // The copies of the suite may have disturbed each other, so see whether more tests pass alone.
-        if passed != all && !self.others.is_empty() {
+        if passed != all && !self.other_jobs.is_empty() {
             let why = if self.error.take().is_some() {
                 "two runs could not take place"
             } else {
@@ -171,7 +178,7 @@ impl<'a, 'b> Calibration<'a, 'b> {
             let alone = suite.unchanged_in(&self.tolerate_error(first, alone)?);
             if alone.len() > passed.len() || alone.is_empty() {
                 tell(format_args!("{why} side by side, so the search gets one job"));
-                self.others.clear();
+                self.other_jobs.clear();
                 passed = alone;
             }
         }
@@ -187,7 +194,7 @@ impl<'a, 'b> Calibration<'a, 'b> {
             ));
         }
         suite.quick_tests = passed;
-        Ok(self.others)
+        Ok(self.other_jobs)
     }
 
     /// Prints a run's error and returns an empty trial, because the user's flags may not allow an instant chain.

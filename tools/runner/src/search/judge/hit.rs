@@ -1,11 +1,15 @@
 //! Reduces a call that a fault has hit to what it claimed and what really happened, which decide its verdict.
+//!
+//! A *call* goes from a test into the product, which is the code under test. It is compared with the same call in the
+//! *calm run*, which has no faults. A call *follows* a transaction if it asks about one that another call sent. An
+//! *effect* is an instruction that changes state, such as a SOL transfer.
 
 use super::{
     Case, Judgment, describe_landing, fault_kind, first_line,
     table::{self, Claim, Reality},
 };
 use crate::{
-    attach::results::{ONLY_TEST, Status},
+    attach::results::{CallResult, ONLY_TEST, Status},
     explain::fix,
     mentions::NOTIFICATION,
     report::{coverage::Site, findings::Verdict},
@@ -24,13 +28,15 @@ const NO_TIMEOUT_SECONDS: u64 = 33;
 /// A call that a fault has reached, directly or through a transaction, paired with the same call in the calm run.
 pub(super) struct FaultedCall<'a, 'b> {
     case: &'b Case<'a>,
+    /// The index of `call` among the test's calls in the faulted run.
     index: usize,
     call: &'b Call<'a>,
-    calm: &'b Call<'a>,
+    /// The same call in the calm run, or an empty one if the calm run did not make it.
+    calm_call: &'b Call<'a>,
     role: CallRole,
     /// The call's requests that met faults. If it has none, those of earlier calls that handled its transactions.
-    faulted: Vec<&'a Event>,
-    /// The last request in `faulted`.
+    faulted_requests: Vec<&'a Event>,
+    /// The last of `faulted_requests`.
     cause: &'a Event,
     /// The request of this call that a finding points to.
     request: &'a Event,
@@ -39,11 +45,27 @@ pub(super) struct FaultedCall<'a, 'b> {
 /// How a call ended, which decides the evidence to look at.
 #[derive(Clone, Copy)]
 enum CallEnd {
+    /// The test ran out of time while it waited for the product.
     Stuck,
+    /// The call threw or returned an error.
     Failed,
     /// An unknown test runner keeps its own timeouts, so it may have exited before the call returned.
     Abandoned,
     Returned,
+}
+
+/// What a failed call told its caller about a transaction that landed. Each text is for the report.
+enum FailureKind {
+    /// The caller must conclude that the transaction did not land.
+    Denial,
+    /// The call returned normally, but a word or a flag in its result differs from the calm run's.
+    ChangedResult { change: String },
+    /// The caller has the signature, but the product's own wording may deny the transaction.
+    PossibleDenial { quote: String },
+    /// The caller has the signature, and the error leaves the outcome open or comes from a dependency.
+    OpenOutcome { quote: String },
+    /// There is only a message to go by: the signature is in its text, or the call's result was not recorded.
+    MessageOnly { quote: String },
 }
 
 /// A call's claim, and the sentence about it in the report.
@@ -61,37 +83,38 @@ impl Statement {
 impl<'a, 'b> FaultedCall<'a, 'b> {
     /// Returns `None` if no fault has reached the call. `absent` stands for a call that the calm run did not make.
     pub(crate) fn of(case: &'b Case<'a>, index: usize, absent: &'b Call<'a>) -> Option<Self> {
-        let Case { now, calm, .. } = case;
-        let mut faulted = now.calls[index].faulted.clone();
-        let mut request = faulted.last().copied();
+        let Case {
+            faulted_run, calm_run, ..
+        } = case;
+        let call = &faulted_run.calls[index];
+        let mut faulted_requests = call.faulted_requests.clone();
+        let mut request = faulted_requests.last().copied();
 
         // A call that waits for another call's transaction inherits the faults that the transaction has met.
-        if faulted.is_empty() && now.is_last_poll(index) {
-            for earlier in now.predecessors(index) {
-                faulted.extend(&now.calls[earlier].faulted);
+        if faulted_requests.is_empty() && faulted_run.is_last_poll(index) {
+            for earlier in faulted_run.predecessors(index) {
+                faulted_requests.extend(&faulted_run.calls[earlier].faulted_requests);
             }
-            let mut mentions = now.followed_by(index).flat_map(|transaction| &transaction.mentions);
+            let mut mentions = faulted_run
+                .followed_by(index)
+                .flat_map(|transaction| &transaction.mentions);
             request = mentions
                 .find(|mention| mention.call == index)
                 .map(|mention| mention.request);
         }
-        let cause = *faulted.last()?;
-        let request = request?;
-
-        // A fault changes what a call does, but not what its caller expects of it.
-        let counterpart = now.counterpart(index, calm);
-        let role = match (counterpart.map(|call| calm.role(call)), now.role(index)) {
-            (Some(CallRole::Submits(before)), CallRole::Submits(follower)) => CallRole::Submits(before.max(follower)),
-            (calm_role, role) => calm_role.unwrap_or(role),
+        let (Some(&cause), Some(request)) = (faulted_requests.last(), request) else {
+            return None;
         };
 
+        let calm_index = faulted_run.counterpart(index, calm_run);
+        let calm_role = calm_index.map(|calm_index| calm_run.role(calm_index));
         Some(Self {
             case,
             index,
-            call: &now.calls[index],
-            calm: counterpart.map_or(absent, |call| &calm.calls[call]),
-            role,
-            faulted,
+            call,
+            calm_call: calm_index.map_or(absent, |calm_index| &calm_run.calls[calm_index]),
+            role: expected_role(calm_role, faulted_run.role(index)),
+            faulted_requests,
             cause,
             request,
         })
@@ -110,8 +133,8 @@ impl<'a, 'b> FaultedCall<'a, 'b> {
             cause: self.cause,
             detail,
             fix: self.fix(verdict),
-            is_shared: self.is_stock_client_weakness(verdict),
-            is_quoted: matches!(reality, Reality::Landed(_)),
+            is_client_weakness: self.is_stock_client_weakness(verdict),
+            quotes_product: matches!(reality, Reality::Landed(_)),
         })
     }
 
@@ -130,14 +153,16 @@ impl<'a, 'b> FaultedCall<'a, 'b> {
 
     /// How the call's result differs from the calm run's.
     fn change(&self) -> Option<(Change, String)> {
-        claim::change(self.call.result?, self.calm.result?)
+        claim::change(self.call.result?, self.calm_call.result?)
     }
 
-    /// A getter only relays one response, even if it turns a missing account into an error.
-    const fn is_getter(&self) -> bool {
-        self.calm.requests.len() <= 1
+    /// Whether the call made at most one request in the calm run. Such a call only relays a response, even if it turns
+    /// a missing account into an error.
+    const fn is_single_request(&self) -> bool {
+        self.calm_call.requests.len() <= 1
     }
 
+    /// The seconds from the start of `request` to a time in the run.
     fn seconds_until(&self, micros: u64) -> u64 {
         micros.saturating_sub(self.request.began.micros) / 1_000_000
     }
@@ -165,9 +190,11 @@ impl FaultedCall<'_, '_> {
         has_test_hung && may_be_waiting && !self.case.has_test_code_resumed()
     }
 
+    /// Whether the call failed, and did not in the calm run. If the call's result does not show that, it is inferred
+    /// from how the test ended.
     fn has_reported_failure(&self) -> bool {
         if self.call.has_failed() {
-            return !self.calm.has_failed();
+            return !self.calm_call.has_failed();
         }
         if self.has_test_passed() || self.case.trial.has_hung {
             return false;
@@ -189,7 +216,7 @@ impl FaultedCall<'_, '_> {
         let gave_up = got_error && is_last_request;
         let threw = self.call.result.is_none() && !is_assertion;
 
-        let is_last_call = self.index + 1 == self.case.now.calls.len();
+        let is_last_call = self.index + 1 == self.case.faulted_run.calls.len();
         is_last_call && !self.case.has_test_code_resumed() && (gave_up || threw)
     }
 }
@@ -210,8 +237,8 @@ impl<'a> FaultedCall<'a, '_> {
             return Reality::Landed(send);
         }
 
-        let is_stale_getter = self.is_getter() && self.fault_kind() == Some(Kind::Stale);
-        if self.has_own_fault() && self.saw_only_valid_data() && !is_stale_getter {
+        let only_relayed_stale_data = self.is_single_request() && self.fault_kind() == Some(Kind::Stale);
+        if self.has_own_fault() && self.saw_only_valid_data() && !only_relayed_stale_data {
             Reality::ValidData
         } else {
             Reality::Disrupted
@@ -248,7 +275,7 @@ impl<'a> FaultedCall<'a, '_> {
         };
 
         // A call of several steps may truthfully fail after it saw the first ones land, or because one failed.
-        let is_partial = self.call.landed.len() < self.calm.landed.len();
+        let is_partial = self.call.landed.len() < self.calm_call.landed.len();
         let saw_it_land = self.saw_commitment(&send.transaction()?.signature, Commitment::Processed);
         let has_reason = saw_it_land || self.fault_kind() == Some(Kind::FailOnChain);
         if is_partial && has_reason {
@@ -259,13 +286,13 @@ impl<'a> FaultedCall<'a, '_> {
 
     /// The send of the last transaction that this call awaited for another call, if all of those have landed.
     fn awaited_landing(&self) -> Option<&'a Event> {
-        let now = &self.case.now;
-        if self.role != CallRole::Awaits || !now.is_last_poll(self.index) {
+        let run = &self.case.faulted_run;
+        if self.role != CallRole::Awaits || !run.is_last_poll(self.index) {
             return None;
         }
 
         // A single lookup that finds nothing only says "not yet".
-        if self.is_getter()
+        if self.is_single_request()
             && let [only] = self.call.requests[..]
             && !only.is_unanswered
             && !is_subscription(only)
@@ -273,10 +300,10 @@ impl<'a> FaultedCall<'a, '_> {
             return None;
         }
 
-        if !now.followed_by(self.index).all(|transaction| transaction.has_succeeded) {
+        if !run.followed_by(self.index).all(|transaction| transaction.has_succeeded) {
             return None;
         }
-        Some(now.followed_by(self.index).next_back()?.send)
+        Some(run.followed_by(self.index).next_back()?.send)
     }
 
     /// Whether the app had seen a transaction reach a commitment level before the fault.
@@ -300,7 +327,7 @@ impl<'a> FaultedCall<'a, '_> {
         if let Some(effect) = self.case.missing_effect(self.index) {
             return Some(effect);
         }
-        let followed = self.case.now.followed_by(self.index);
+        let followed = self.case.faulted_run.followed_by(self.index);
         followed
             .filter(|transaction| !transaction.has_succeeded)
             .find_map(|transaction| self.case.missing_effect(transaction.sender))
@@ -308,24 +335,25 @@ impl<'a> FaultedCall<'a, '_> {
 
     /// The send of the last transaction, sent or followed, that did not succeed. Otherwise the call's last send.
     fn unsuccessful_send(&self) -> Option<&'a Event> {
-        let now = &self.case.now;
-        let mut transactions = now.followed_by(self.index).chain(now.sent_by(self.index));
+        let run = &self.case.faulted_run;
+        let mut transactions = run.followed_by(self.index).chain(run.sent_by(self.index));
         match transactions.rfind(|transaction| !transaction.has_succeeded) {
             Some(transaction) => Some(transaction.send),
             None => self.call.last_send(),
         }
     }
 
+    /// Whether each of the call's faults only showed it something that a healthy cluster also has.
     fn saw_only_valid_data(&self) -> bool {
-        self.faulted.iter().all(|event| is_valid_data(event))
+        self.faulted_requests.iter().all(|event| is_valid_data(event))
     }
 
     /// Whether the test failed because the product drew a wrong conclusion from what it was served.
     fn was_misled(&self) -> bool {
-        if self.faulted.iter().all(|event| is_lost_notification(event)) {
+        if self.faulted_requests.iter().all(|event| is_lost_notification(event)) {
             return true;
         }
-        !self.is_getter() && self.saw_only_valid_data()
+        !self.is_single_request() && self.saw_only_valid_data()
     }
 
     /// How long the call waited before its next request, if it waited out a `hang`.
@@ -346,7 +374,7 @@ impl<'a> FaultedCall<'a, '_> {
 
 /// What the call claimed.
 impl FaultedCall<'_, '_> {
-    /// A result is read closely only where `reality` may contradict it.
+    /// The call's result is only analyzed if `reality` may contradict it.
     fn statement(&self, end: CallEnd, reality: Reality<'_>) -> Statement {
         match (end, reality) {
             (CallEnd::Stuck, _) => {
@@ -355,12 +383,12 @@ impl FaultedCall<'_, '_> {
             }
             (CallEnd::Failed, Reality::Landed(send)) => {
                 let landing = describe_landing(&self.case.trial.record, send);
-                let Statement { claim, detail } = self.qualified_failure(send).unwrap_or_else(|| self.plain_failure());
+                let Statement { claim, detail } = self.failure_despite_landing(send);
                 Statement::new(claim, format!("{landing}, but {detail}"))
             }
             (CallEnd::Failed, _) => self.plain_failure(),
             (CallEnd::Abandoned, _) => Statement::new(Claim::Nothing, self.case.test_failure()),
-            (CallEnd::Returned, Reality::Missing(effect)) => self.result_without(effect),
+            (CallEnd::Returned, Reality::Missing(effect)) => self.result_without_effect(effect),
             (CallEnd::Returned, Reality::ValidData | Reality::Disrupted) => self.result_in_failed_test(),
             (CallEnd::Returned, _) => {
                 let detail = match self.seconds_without_timeout() {
@@ -385,49 +413,66 @@ impl FaultedCall<'_, '_> {
         )
     }
 
-    /// Reads the failure of a call whose transaction landed. Returns `None` if it plainly denies the transaction.
-    fn qualified_failure(&self, send: &Event) -> Option<Statement> {
-        let signature = &send.transaction()?.signature;
+    /// Words the failure of a call whose transaction, sent by `send`, landed.
+    fn failure_despite_landing(&self, send: &Event) -> Statement {
+        match self.classify_failure(send) {
+            FailureKind::Denial => self.plain_failure(),
+            FailureKind::ChangedResult { change } => Statement::new(Claim::Ambiguous, change),
+            FailureKind::PossibleDenial { quote } => {
+                Statement::new(Claim::Ambiguous, format!("the call failed with {quote}"))
+            }
+            FailureKind::OpenOutcome { quote } => Statement::new(
+                Claim::InDoubt,
+                format!("the call left its signature with the caller: {quote}"),
+            ),
+            FailureKind::MessageOnly { quote } => {
+                Statement::new(Claim::Ambiguous, format!("the call failed with \"{quote}\""))
+            }
+        }
+    }
+
+    fn classify_failure(&self, send: &Event) -> FailureKind {
+        let Some(transaction) = send.transaction() else {
+            return FailureKind::Denial;
+        };
+        let signature = &transaction.signature;
+
+        // No wording excuses a failure on valid data after the app has seen its transaction confirmed.
         let missed_own_write = is_valid_data(self.cause) && self.saw_commitment(signature, Commitment::Confirmed);
         if missed_own_write || self.call.result.is_some_and(claim::is_denial) {
-            return None;
-        }
-        if !self.call.has_failed()
-            && let Some((Change::Wording, how)) = self.change()
+            FailureKind::Denial
+        } else if !self.call.has_failed()
+            && let Some((Change::Wording, change)) = self.change()
         {
-            return Some(Statement::new(Claim::Ambiguous, how));
+            FailureKind::ChangedResult { change }
+        } else {
+            self.classify_error(signature)
         }
+    }
 
+    /// An error denies the transaction unless the caller has its signature, and so can still look it up.
+    fn classify_error(&self, signature: &str) -> FailureKind {
         let error = self.error();
-        let quoted = first_line(&error.replace(signature, &short(signature)));
+        let quote = first_line(&error.replace(signature, &short(signature)));
         // A call that only awaited the transaction got the signature from its caller.
         let is_signature_from_caller = self.call.landed.is_empty();
-        if let Some(result) = self.call.result {
-            if is_signature_from_caller && claim::is_bare_denial(result) {
-                return None;
-            }
-            if is_signature_from_caller || result.signatures.contains(signature) {
-                return Some(match claim::worded_denial(result, &quoted) {
-                    Some(denial) => Statement::new(Claim::Ambiguous, format!("the call failed with {denial}")),
-                    None => Statement::new(
-                        Claim::InDoubt,
-                        format!("the call left its signature with the caller: {quoted}"),
-                    ),
-                });
-            }
-        }
+        let has_signature_field = |result: &CallResult| result.signatures.iter().any(|field| field == signature);
 
-        if is_signature_from_caller || error.contains(signature) {
-            return Some(Statement::new(
-                Claim::Ambiguous,
-                format!("the call failed with \"{quoted}\""),
-            ));
+        match self.call.result {
+            Some(result) if is_signature_from_caller && claim::is_bare_denial(result) => FailureKind::Denial,
+            Some(result) if is_signature_from_caller || has_signature_field(result) => {
+                match claim::worded_denial(result, &quote) {
+                    Some(denial) => FailureKind::PossibleDenial { quote: denial },
+                    None => FailureKind::OpenOutcome { quote },
+                }
+            }
+            _ if is_signature_from_caller || error.contains(signature) => FailureKind::MessageOnly { quote },
+            _ => FailureKind::Denial,
         }
-        None
     }
 
     /// Reads the result of a call that lacks an effect. It claims success only if it looks like the calm run's.
-    fn result_without(&self, effect: &str) -> Statement {
+    fn result_without_effect(&self, effect: &str) -> Statement {
         let what = match self.unsuccessful_send() {
             Some(send) => describe_landing(&self.case.trial.record, send),
             None => "it sent nothing".to_owned(),
@@ -449,7 +494,7 @@ impl FaultedCall<'_, '_> {
                 return Statement::new(Claim::Ambiguous, format!("{what}, and {caveat}"));
             }
             // The caller of a bare `sendTransaction` is meant to confirm the signature.
-            if self.is_getter() && claim::is_receipt(result) {
+            if self.is_single_request() && claim::is_receipt(result) {
                 let detail = format!("{what}, and the call only submitted it and returned its signature");
                 return Statement::new(Claim::Ambiguous, detail);
             }
@@ -465,10 +510,11 @@ impl FaultedCall<'_, '_> {
     fn result_in_failed_test(&self) -> Statement {
         let failure = self.case.test_failure();
 
-        // A history rightly lists a third party's transactions, and a list of deposits does not.
+        // A longer list is right for an account's history, which includes a third party's transactions, but wrong for a
+        // list of deposits. We cannot tell which of them the call returns.
         if self.fault_kind() == Some(Kind::Strangers)
             && let Some(result) = self.call.result
-            && let Some(calm_result) = self.calm.result
+            && let Some(calm_result) = self.calm_call.result
             && claim::has_longer_list(result, calm_result)
         {
             return Statement::new(
@@ -486,40 +532,65 @@ impl FaultedCall<'_, '_> {
         Statement::new(Claim::Nothing, failure)
     }
 
-    /// Whether the call's return says that its transactions took effect. A test that notices otherwise excuses nothing.
+    /// Whether the call's return tells its caller that its transactions took effect.
     fn does_return_imply_success(&self) -> bool {
-        let went_unnoticed = self.has_test_passed() && !self.case.has_new_failures();
-        let Some(result) = self.call.result else {
-            return match self.role {
-                CallRole::Confirms => true,
-                CallRole::Awaits | CallRole::Submits(Follower::Test | Follower::Nobody) => went_unnoticed,
-                CallRole::Reads | CallRole::Submits(Follower::Product) => false,
-            };
-        };
+        if let Some(result) = self.call.result {
+            return self.does_result_imply_success(result);
+        }
 
-        let affirmation = claim::affirmation(result);
+        // The result was not recorded, so only the role and the rest of the test are left to go by.
         match self.role {
             CallRole::Confirms => true,
+            CallRole::Awaits | CallRole::Submits(Follower::Test | Follower::Nobody) => self.did_test_go_as_usual(),
+            CallRole::Reads | CallRole::Submits(Follower::Product) => false,
+        }
+    }
+
+    /// Whether `result` claims success, given the call's role. A claim stands even if the test notices that it is
+    /// false.
+    fn does_result_imply_success(&self, result: &CallResult) -> bool {
+        let affirmation = claim::affirmation(result);
+        match self.role {
+            // `pay()` sends and waits, so it claims success by returning at all.
+            CallRole::Confirms => true,
+            // `confirm(signature)` claims success by returning too. But `track(signature, callback)` returns before the
+            // outcome is known, so it claims success only with a result such as `true`.
             CallRole::Awaits => !result.has_failed && (affirmation.is_some() || !self.reports_by_callback()),
+            // `getReceipt(signature)` claims success with a result such as `paid: true`, unless an earlier call has
+            // already reported the failure.
             CallRole::Reads => affirmation.is_some() && !self.was_failure_reported_earlier(),
+            // `submit()` claims success with `paid: true`, whoever checks on the transaction later.
             CallRole::Submits(_) if affirmation == Some(Affirmation::Landed) => true,
-            // Its `ok` is about the submission, unless it has waited for the result in its own way.
-            CallRole::Submits(Follower::Product) => self.calm.checks_its_send() && !claim::is_receipt(result),
+            // If `confirm()` comes next, `ok: true` from `submit()` only means that the send worked. The exception is a
+            // `submit()` that also looked at the chain after sending, and returned more than a signature.
+            CallRole::Submits(Follower::Product) => self.calm_call.checks_its_send() && !claim::is_receipt(result),
+            // If only the test's own code checks on the transaction, `ok: true` is the product's last word on it.
             CallRole::Submits(Follower::Test) => affirmation.is_some(),
-            // A signature alone claims nothing, unless the test takes it for a payment and passes.
-            // A later call may still report the loss, by watching an account.
+            // If nobody checks, returning claims success, unless some call reports the loss, as a later
+            // `waitForBalance()` does by throwing. A bare signature claims success only if the test also passes.
             CallRole::Submits(Follower::Nobody) => {
-                went_unnoticed || (!claim::is_receipt(result) && !self.case.has_new_failures())
+                self.did_test_go_as_usual() || (!claim::is_receipt(result) && !self.case.has_new_failures())
             }
         }
     }
 
-    /// Whether the call returned in the calm run before it could have heard of the transaction.
+    /// Whether the test passed, and none of its calls reported more trouble than in the calm run.
+    fn did_test_go_as_usual(&self) -> bool {
+        self.has_test_passed() && !self.case.has_new_failures()
+    }
+
+    /// Whether the call leaves the outcome to a callback. It does if, in the calm run, it made all its requests in the
+    /// background, or subscribed to the signature and returned before the notification.
     fn reports_by_callback(&self) -> bool {
-        let Some(last_request) = self.calm.requests.iter().rfind(|request| !is_in_background(request)) else {
+        let Some(last_request) = self
+            .calm_call
+            .requests
+            .iter()
+            .rfind(|request| !is_in_background(request))
+        else {
             return true;
         };
-        let Some(waited) = self.calm.result.and_then(|result| result.waited_micros) else {
+        let Some(waited_micros) = self.calm_call.result.and_then(|result| result.waited_micros) else {
             return false;
         };
         if !is_subscription(last_request) {
@@ -528,13 +599,14 @@ impl FaultedCall<'_, '_> {
 
         let mut events = self.case.calm_record.events.iter();
         let notification = events.find(|event| event.method == NOTIFICATION && event.subject == last_request.subject);
-        notification.is_none_or(|notification| last_request.began.micros + waited < notification.began.micros)
+        notification.is_none_or(|notification| last_request.began.micros + waited_micros < notification.began.micros)
     }
 
     /// Whether an earlier call that handled the same transactions failed, or returned something unusual.
     fn was_failure_reported_earlier(&self) -> bool {
-        let mut predecessors = self.case.now.predecessors(self.index).into_iter();
-        predecessors.any(|call| self.case.now.calls[call].has_failed() || self.case.result_change(call).is_some())
+        let run = &self.case.faulted_run;
+        let mut predecessors = run.predecessors(self.index).into_iter();
+        predecessors.any(|call| run.calls[call].has_failed() || self.case.result_change(call).is_some())
     }
 }
 
@@ -546,7 +618,7 @@ impl FaultedCall<'_, '_> {
             (Verdict::FalseSuccess, Kind::Fork)
             | (Verdict::FalseFailure, Kind::Stale | Kind::Silence | Kind::Disconnect) => None,
             (Verdict::FalseSuccess, Kind::FrontRun | Kind::FailOnChain) => Some(fix(self.cause, Kind::FailOnChain)),
-            (Verdict::FalseSuccess, Kind::Stale) if self.faulted.len() > 1 => Some(
+            (Verdict::FalseSuccess, Kind::Stale) if self.faulted_requests.len() > 1 => Some(
                 "a lagging node's old state, such as an earlier nonce, can look like a change; check the signature",
             ),
             (Verdict::FalseSuccess, _) if self.unsuccessful_send().is_some() => {
@@ -559,14 +631,12 @@ impl FaultedCall<'_, '_> {
         }
     }
 
-    /// Whether the product only behaved as its stock client does.
+    /// Whether the product only behaved as its stock client, such as web3.js, does: it let the client's error through,
+    /// or it is stuck inside one of the client's functions.
     fn is_stock_client_weakness(&self, verdict: Verdict) -> bool {
-        if self
-            .request
-            .origin
-            .as_ref()
-            .is_none_or(|origin| origin.client.is_none())
-        {
+        let origin = self.request.origin.as_ref();
+        let uses_stock_client = origin.is_some_and(|origin| origin.client.is_some());
+        if !uses_stock_client {
             return false;
         }
 
@@ -593,6 +663,20 @@ impl FaultedCall<'_, '_> {
     }
 }
 
+/// The role to judge a call by. A fault changes what a call does, but not what its caller expects of it, so the role in
+/// the calm run takes precedence.
+fn expected_role(calm_role: Option<CallRole>, faulted_role: CallRole) -> CallRole {
+    match (calm_role, faulted_role) {
+        // A check on the transaction counts if either run made it. The order is `Nobody < Test < Product`, so the
+        // product's check wins over the test's.
+        (Some(CallRole::Submits(calm_follower)), CallRole::Submits(faulted_follower)) => {
+            CallRole::Submits(calm_follower.max(faulted_follower))
+        }
+        (Some(calm_role), _) => calm_role,
+        (None, _) => faulted_role,
+    }
+}
+
 fn is_lost_notification(event: &Event) -> bool {
     matches!(fault_kind(event), Some(Kind::Disconnect | Kind::Silence))
 }
@@ -602,7 +686,8 @@ fn is_valid_data(event: &Event) -> bool {
     match fault_kind(event) {
         Some(Kind::Stale) => !event.is_refused || event.method == "getBlock",
         Some(Kind::Skip | Kind::Strangers) => true,
-        // Anyone can derive a token account's address, but nobody guesses a new keypair's.
+        // A real third party can create a token account first, because its address is derived. It could not know the
+        // address of a new keypair.
         Some(Kind::FrontRun) => {
             let effects = &event.contents.effects;
             effects

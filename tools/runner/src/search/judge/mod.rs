@@ -1,7 +1,7 @@
-//! Judges a test under faults by what happened on the chain, against the same test's calm run.
+//! Judges a test under faults by what happened on the chain, against the same test's calm run, which has no faults.
 //!
-//! `hit` reduces each call that a fault has reached to what it claimed and what really happened, and `table` has the
-//! verdict for that pair. The test gets its worst verdict.
+//! `hit` reduces each call into the product that a fault has reached to what it claimed and what really happened, and
+//! `table` has the verdict for that pair. The test gets its worst verdict.
 
 mod hit;
 #[cfg(test)]
@@ -31,17 +31,17 @@ use sundog_gateway::{
 /// What went wrong in a test.
 pub(crate) struct Judgment<'a> {
     pub verdict: Verdict,
-    /// The request whose call site is at fault.
+    /// The request whose call site is to blame.
     pub request: &'a Event,
     /// The request that met the fault. It may belong to an earlier call.
     pub cause: &'a Event,
     pub detail: String,
     /// `None` if the usual fix for the fault applies.
     pub fix: Option<&'static str>,
-    /// Whether the product only behaved as its stock client does.
-    pub is_shared: bool,
-    /// Whether it quotes what the product said about a transaction that landed.
-    pub is_quoted: bool,
+    /// Whether the product only behaved as its stock client, such as web3.js, does.
+    pub is_client_weakness: bool,
+    /// Whether `detail` quotes what the product said about a transaction that landed.
+    pub quotes_product: bool,
 }
 
 impl<'a> Judgment<'a> {
@@ -59,8 +59,8 @@ impl<'a> Judgment<'a> {
             cause: request,
             detail,
             fix,
-            is_shared: false,
-            is_quoted: false,
+            is_client_weakness: false,
+            quotes_product: false,
         }
     }
 }
@@ -71,46 +71,47 @@ pub(crate) fn judge<'a>(calm: &'a Trial, trial: &'a Trial, id: &str) -> Option<J
     let case = Case {
         trial,
         test,
-        now: TestActivity::of(trial, id),
-        calm: TestActivity::of(calm, id),
+        faulted_run: TestActivity::of(trial, id),
+        calm_run: TestActivity::of(calm, id),
         calm_record: &calm.record,
     };
     if let Some(judgment) = case.paid_twice() {
         return Some(judgment);
     }
 
-    // Verdicts are ordered worst first.
     let absent = Call::default();
-    let hits = (0..case.now.calls.len()).filter_map(|call| FaultedCall::of(&case, call, &absent));
-    let judgments = hits.filter_map(|hit| hit.judge()).chain(case.wasted_tip());
+    let faulted_calls = (0..case.faulted_run.calls.len()).filter_map(|call| FaultedCall::of(&case, call, &absent));
+    let judgments = faulted_calls.filter_map(|call| call.judge()).chain(case.wasted_tip());
+    // Verdicts are ordered worst first.
     judgments
         .min_by_key(|judgment| judgment.verdict)
         .or_else(|| case.lost_stream())
 }
 
-/// One test, in the run with faults (`now`) and in the calm run.
+/// One test, in the run with faults and in the calm run. `trial` and `test` are from the run with faults.
 struct Case<'a> {
     trial: &'a Trial,
     test: &'a Test,
-    now: TestActivity<'a>,
-    calm: TestActivity<'a>,
+    faulted_run: TestActivity<'a>,
+    calm_run: TestActivity<'a>,
     calm_record: &'a Record,
 }
 
 impl<'a> Case<'a> {
+    /// Looks for a kind of effect that both landed more often and was repeated more often than in the calm run.
     fn paid_twice(&self) -> Option<Judgment<'a>> {
-        // A test ends at its first failed assertion, so it is compared only with as many calls as it made.
-        let sends = |call: &&Call<'_>| call.last_send().is_some();
-        let made = self.now.calls.iter().filter(sends).count();
-        let calm = EffectCounts::by_name(self.calm.calls.iter().filter(sends).take(made));
+        // A test ends at its first failed assertion, so the calm run is cut to the same number of calls that send.
+        let has_sent = |call: &&Call<'_>| call.last_send().is_some();
+        let sending_calls = self.faulted_run.calls.iter().filter(has_sent).count();
+        let calm_effects = EffectCounts::by_name(self.calm_run.calls.iter().filter(has_sent).take(sending_calls));
 
-        for (name, counts) in EffectCounts::by_name(&self.now.calls) {
+        for (name, counts) in EffectCounts::by_name(&self.faulted_run.calls) {
             // A token account can be created only once, however often that is asked for.
             if name == Effect::TOKEN_ACCOUNT_CREATION {
                 continue;
             }
-            let calm_count = calm.get(name).map_or(0, |calm| calm.count);
-            let calm_repeats = calm.get(name).map_or(0, |calm| calm.repeats.len());
+            let calm_count = calm_effects.get(name).map_or(0, |calm| calm.count);
+            let calm_repeats = calm_effects.get(name).map_or(0, |calm| calm.repeats.len());
             if counts.count <= calm_count || counts.repeats.len() <= calm_repeats {
                 continue;
             }
@@ -125,7 +126,7 @@ impl<'a> Case<'a> {
     }
 
     fn wasted_tip(&self) -> Option<Judgment<'a>> {
-        for request in self.now.calls.iter().flat_map(|call| &call.requests) {
+        for request in self.faulted_run.calls.iter().flat_map(|call| &call.requests) {
             if let Some(detail) = wasted_tip(&self.trial.record, request) {
                 return Some(Judgment::new(Verdict::WastedTip, request, detail));
             }
@@ -133,7 +134,7 @@ impl<'a> Case<'a> {
         None
     }
 
-    /// A gRPC stream has no origin, so a dropped one is judged by the test's result alone.
+    /// Judges a dropped gRPC stream by the test's result alone, because a stream cannot be traced to a call.
     fn lost_stream(&self) -> Option<Judgment<'a>> {
         let request = self
             .trial
@@ -174,38 +175,35 @@ impl<'a> Case<'a> {
     /// Whether more calls failed than in the calm run, or a result differs in more than a count.
     fn has_new_failures(&self) -> bool {
         let failures = |calls: &[Call<'_>]| calls.iter().filter(|call| call.has_failed()).count();
-        if failures(&self.now.calls) > failures(&self.calm.calls) {
+        if failures(&self.faulted_run.calls) > failures(&self.calm_run.calls) {
             return true;
         }
-        (0..self.now.calls.len()).any(|call| self.result_change(call) > Some(Change::Count))
+        (0..self.faulted_run.calls.len()).any(|call| self.result_change(call) > Some(Change::Count))
     }
 
     /// How a call's result differs from that of the same call in the calm run.
     fn result_change(&self, call: usize) -> Option<Change> {
-        let result = self.now.calls[call].result?;
-        let counterpart = self.now.counterpart(call, &self.calm)?;
-        let (change, _) = claim::change(result, self.calm.calls[counterpart].result?)?;
+        let result = self.faulted_run.calls[call].result?;
+        let counterpart = self.faulted_run.counterpart(call, &self.calm_run)?;
+        let (change, _) = claim::change(result, self.calm_run.calls[counterpart].result?)?;
         Some(change)
     }
 
-    /// An effect that a call had in the calm run, and that neither it nor another call has had now.
-    fn missing_effect(&self, call: usize) -> Option<&'static str> {
-        let lacks = |name: &str, calls: &[Call<'_>], calm: &[Call<'_>]| {
-            let count = |calls: &[Call<'_>]| EffectCounts::by_name(calls).get(name).map_or(0, |counts| counts.count);
-            count(calls) < count(calm)
-        };
-        let now = &self.now.calls[call];
-        let calm = &self.calm.calls[self.now.counterpart(call, &self.calm)?];
-        let was_front_run = now
+    /// The name of an effect that a call had in the calm run, and that neither it nor another call had under the fault.
+    fn missing_effect(&self, index: usize) -> Option<&'static str> {
+        let call = &self.faulted_run.calls[index];
+        let calm_call = &self.calm_run.calls[self.faulted_run.counterpart(index, &self.calm_run)?];
+        let was_front_run = call
             .requests
             .iter()
             .any(|event| fault_kind(event) == Some(Kind::FrontRun));
 
-        EffectCounts::by_name([calm]).into_keys().find(|name| {
+        EffectCounts::by_name([calm_call]).into_keys().find(|name| {
+            let count = |calls: &[Call<'_>]| EffectCounts::by_name(calls).get(name).map_or(0, |counts| counts.count);
             let is_done_by_third_party =
                 was_front_run && [Effect::CREATION, Effect::TOKEN_ACCOUNT_CREATION].contains(name);
-            let is_missing_here = lacks(name, std::slice::from_ref(now), std::slice::from_ref(calm));
-            !is_done_by_third_party && is_missing_here && lacks(name, &self.now.calls, &self.calm.calls)
+            let is_missing_here = count(std::slice::from_ref(call)) < count(std::slice::from_ref(calm_call));
+            !is_done_by_third_party && is_missing_here && count(&self.faulted_run.calls) < count(&self.calm_run.calls)
         })
     }
 }

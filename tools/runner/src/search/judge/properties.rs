@@ -19,15 +19,18 @@ use sundog_gateway::{
 /// One call into the product, which sends a transfer.
 #[derive(Clone, Debug, Default)]
 pub(in crate::search) struct Payment {
-    /// Tells the product's functions apart, and is the amount.
+    /// The number of the product's function that is called. Each function transfers its own amount to its own account.
     pub function: u64,
+    /// The fault on its first send.
     pub fault: Option<Kind>,
     /// Whether each transaction that it signs succeeds.
     pub sends: Vec<bool>,
+    /// Whether it asks for the status of each transaction.
     pub polls: bool,
     /// Its result, as words such as `result.status='paid'`. Empty if it throws.
     pub fields: String,
     pub error: Option<&'static str>,
+    /// Whether its result or error has the last signature as a field.
     pub gives_signature: bool,
 }
 
@@ -41,6 +44,7 @@ impl Payment {
         }
     }
 
+    /// Adds fields to its result, unless it throws.
     fn with(mut self, fields: &str) -> Self {
         if !self.fields.is_empty() {
             self.fields = format!("{} {fields}", self.fields);
@@ -48,6 +52,7 @@ impl Payment {
         self
     }
 
+    /// Appends its requests, transactions and result to a run.
     fn add_to(&self, trial: &mut Trial) {
         let call = self.function.to_string();
         let mut signature = String::new();
@@ -101,6 +106,7 @@ impl Payment {
     }
 }
 
+/// Adds a line to a run's results, as the preload in the test process would.
 fn report(trial: &mut Trial, line: &Value) {
     trial.results.read(format!("{line}\n").as_bytes()).expect("in memory");
 }
@@ -119,61 +125,67 @@ pub(in crate::search) fn trial_of(payments: &[Payment], status: &str) -> Trial {
 }
 
 /// A call in the calm run and under a fault, and the verdict that it deserves.
-type Example = (Payment, Payment, Option<Verdict>);
+#[derive(Clone, Debug)]
+struct Example {
+    calm: Payment,
+    faulted: Payment,
+    expected: Option<Verdict>,
+}
 
+/// An example in which the transaction is dropped, and the call then returns `fields`.
 fn lost(calm: &Payment, fields: &str, verdict: Verdict) -> Example {
-    let faulted = Payment {
-        fault: Some(Kind::Drop),
-        sends: vec![false],
-        fields: fields.to_owned(),
-        ..calm.clone()
-    };
-    (calm.clone(), faulted, Some(verdict))
+    Example {
+        calm: calm.clone(),
+        faulted: Payment {
+            fault: Some(Kind::Drop),
+            sends: vec![false],
+            fields: fields.to_owned(),
+            ..calm.clone()
+        },
+        expected: Some(verdict),
+    }
 }
 
 fn bugs() -> Vec<Example> {
     let paid = Payment::returning("result.success=true");
+    let refunded = Payment::returning("result.status='refunded'");
+    let never_checks = Payment {
+        polls: false,
+        gives_signature: true,
+        ..paid.clone()
+    };
     let timed_out = Payment {
         fault: Some(Kind::GatewayTimeout),
         ..paid.clone()
     };
+    let pays_again = Payment {
+        sends: vec![true, true],
+        ..timed_out.clone()
+    };
+    let denies_payment = Payment {
+        error: Some("no"),
+        fields: "result.success=false".to_owned(),
+        ..timed_out
+    };
     vec![
         lost(&paid, "result.success=true", FalseSuccess),
-        lost(
-            &Payment {
-                polls: false,
-                gives_signature: true,
-                ..paid.clone()
-            },
-            "result.success=true",
-            FalseSuccess,
-        ),
-        lost(
-            &Payment::returning("result.status='refunded'"),
-            "result.status='refunded'",
-            FalseSuccess,
-        ),
-        (
-            paid.clone(),
-            Payment {
-                sends: vec![true, true],
-                ..timed_out.clone()
-            },
-            Some(PaidTwice),
-        ),
-        (
-            paid,
-            Payment {
-                error: Some("no"),
-                fields: "result.success=false".to_owned(),
-                ..timed_out
-            },
-            Some(FalseFailure),
-        ),
+        lost(&never_checks, "result.success=true", FalseSuccess),
+        lost(&refunded, "result.status='refunded'", FalseSuccess),
+        Example {
+            calm: paid.clone(),
+            faulted: pays_again,
+            expected: Some(PaidTwice),
+        },
+        Example {
+            calm: paid,
+            faulted: denies_payment,
+            expected: Some(FalseFailure),
+        },
     ]
 }
 
 fn correct_code() -> Vec<Example> {
+    // `lage` is a status in German, which the judge cannot read: 'bezahlt' is paid, and 'offen' is open.
     let paid = Payment::returning("result.ok=true result.confirmed=true result.lage='bezahlt'");
     let submits = |fields| {
         let calm = Payment {
@@ -187,7 +199,11 @@ fn correct_code() -> Vec<Example> {
         fault: Some(Kind::GatewayTimeout),
         ..paid.clone()
     };
-    let open = Payment {
+    let retries_after_failure = Payment {
+        sends: vec![false, true],
+        ..timed_out.clone()
+    };
+    let leaves_outcome_open = Payment {
         error: Some("it may still land"),
         gives_signature: true,
         fields: String::new(),
@@ -212,16 +228,21 @@ fn correct_code() -> Vec<Example> {
         submits("result.ok=true result.confirmationStatus='processed'"),
         submits("result.ok=true result.kind='submitted'"),
         submits("result.signature=text"),
-        (
-            paid.clone(),
-            Payment {
-                sends: vec![false, true],
-                ..timed_out.clone()
-            },
-            None,
-        ),
-        (paid.clone(), timed_out, None),
-        (paid, open, Some(TruthfulError)),
+        Example {
+            calm: paid.clone(),
+            faulted: retries_after_failure,
+            expected: None,
+        },
+        Example {
+            calm: paid.clone(),
+            faulted: timed_out,
+            expected: None,
+        },
+        Example {
+            calm: paid,
+            faulted: leaves_outcome_open,
+            expected: Some(TruthfulError),
+        },
     ]
 }
 
@@ -237,7 +258,10 @@ fn passing(payment: Payment) -> Trial {
     trial_of(&[payment], "passed")
 }
 
-/// Fields that say nothing about a payment. No word that does has a `q` and a `z`.
+/// A regex for one to four fields that say nothing about a payment.
+///
+/// Here and below, every random word contains `qz`, so that it cannot happen to be a word that the judge knows, such as
+/// `ok` or `paid`.
 const UNRELATED: &str =
     "( result\\.(currency|network|isGift|meta\\.tier|qz[a-z]{1,8})=('SOL'|'qz[a-z]{0,8}'|false|null|text|7)){1,4}";
 
@@ -245,13 +269,13 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn an_unrelated_field_changes_no_verdict((calm, faulted, expected) in example(), fields in UNRELATED) {
+    fn an_unrelated_field_changes_no_verdict(Example { calm, faulted, expected } in example(), fields in UNRELATED) {
         prop_assert_eq!(verdict(&passing(calm.with(&fields)), &passing(faulted.with(&fields))), expected);
     }
 
     #[test]
     fn the_status_of_something_else_changes_no_verdict(
-        (calm, faulted, expected) in example(),
+        Example { calm, faulted, expected } in example(),
         field in "result\\.(emailSent=true|taxIncluded=false|user\\.emailConfirmed=false|kycStatus='pending'|to\\.state='CA')",
     ) {
         prop_assert_eq!(verdict(&passing(calm.with(&field)), &passing(faulted.with(&field))), expected);
@@ -259,7 +283,7 @@ proptest! {
 
     #[test]
     fn a_record_of_the_calls_effort_changes_no_verdict(
-        (calm, faulted, expected) in example(),
+        Example { calm, faulted, expected } in example(),
         before in "(result\\.retried=false|result\\.cached=true|result\\.attempts=1|result\\.orderId=text)",
         after in "result\\.retried=true result\\.cached=false result\\.attempts=[2-9] result\\.orderId='QZ[A-Z]{4}'",
     ) {
@@ -268,39 +292,42 @@ proptest! {
 
     #[test]
     fn a_random_identifier_changes_no_verdict(
-        (calm, faulted, expected) in example(),
+        Example { calm, faulted, expected } in example(),
         name in "order|voucher|qz[a-z]{1,8}",
         codes in ["'AQZ[A-Z]{3}'", "'BQZ[A-Z]{3}'|text", "'[A-Z]{3}QZ'|text"],
     ) {
-        let [first, second, third] = codes.map(|code| format!("result.{name}={code}"));
-        let mut marked = passing(calm.clone().with(&first));
-        prop_assert!(second_calm::compare(&mut marked, &passing(calm.with(&second)), "pays"));
-        prop_assert_eq!(verdict(&marked, &passing(faulted.with(&third))), expected);
+        let [calm_code, second_calm_code, faulted_code] = codes.map(|code| format!("result.{name}={code}"));
+        let mut marked = passing(calm.clone().with(&calm_code));
+        prop_assert!(second_calm::compare(&mut marked, &passing(calm.with(&second_calm_code)), "pays"));
+        prop_assert_eq!(verdict(&marked, &passing(faulted.with(&faulted_code))), expected);
     }
 
     #[test]
     fn reordered_calls_and_list_items_change_no_verdict(
-        (calm, faulted, expected) in example(),
+        Example { calm, faulted, expected } in example(),
         calls in Just(vec![0, 1, 2]).prop_shuffle(),
         coins in Just(vec!["'SOL'", "'USDC'", "text"]).prop_shuffle(),
     ) {
         let list = |coins: &[&str]| (0..3).map(|at| format!(" result.coins.{at}.name={}", coins[at])).collect::<String>();
-        let beside = |payment| [
+        let with_other_calls = |payment| [
             payment,
             Payment { function: 1, ..Payment::returning("result='sent'") },
             Payment { function: 2, ..Payment::returning("result.count=2") },
         ];
-        let calm = trial_of(&beside(calm.with(&list(&["'SOL'", "'USDC'", "text"]))), "passed");
-        let faulted = beside(faulted.with(&list(&coins)));
+        let calm = trial_of(&with_other_calls(calm.with(&list(&["'SOL'", "'USDC'", "text"]))), "passed");
+        let faulted = with_other_calls(faulted.with(&list(&coins)));
         let reordered: Vec<_> = calls.into_iter().map(|at: usize| faulted[at].clone()).collect();
         prop_assert_eq!(verdict(&calm, &trial_of(&reordered, "passed")), expected);
     }
 
     #[test]
-    fn a_failed_set_up_elsewhere_changes_no_verdict((calm, faulted, expected) in example(), other in example()) {
+    fn a_failed_set_up_elsewhere_changes_no_verdict(
+        Example { calm, faulted, expected } in example(),
+        other in example(),
+    ) {
         // A second calm run that went wrong must not make a status look random.
         let mut calm = passing(calm);
-        prop_assert!(!second_calm::compare(&mut calm, &trial_of(&[other.1], "failed"), "pays"));
+        prop_assert!(!second_calm::compare(&mut calm, &trial_of(&[other.faulted], "failed"), "pays"));
 
         let mut faulted = passing(faulted);
         report(&mut faulted, &json!({"event": "end", "test": "next", "status": "failed", "error": "no airdrop"}));
@@ -312,7 +339,7 @@ proptest! {
 #[test]
 fn only_the_buggy_examples_are_findings() {
     for (examples, is_bug) in [(bugs(), true), (correct_code(), false)] {
-        for (calm, faulted, _) in examples {
+        for Example { calm, faulted, .. } in examples {
             let found = verdict(&passing(calm), &passing(faulted.clone()));
             assert_eq!(found.is_some_and(|verdict| verdict.fails(false)), is_bug, "{faulted:?}");
         }

@@ -1,4 +1,6 @@
 //! Repeats the calm run to find random strings in results, such as order codes, which could be mistaken for a status.
+//!
+//! The calm run has no faults, so a field that differs between two calm runs says nothing about a fault.
 
 use crate::{
     attach::results::Status,
@@ -15,10 +17,11 @@ const TIME_MARGIN: Duration = Duration::from_secs(15);
 
 /// Repeats the calm run if a call that sends returns a string of unknown meaning, and marks the fields that then differ.
 pub(crate) fn mark_random_fields(calm: &mut Trial, job: &mut Job<'_>) -> anyhow::Result<()> {
-    let mut open = tests_with_unknown_labels(calm);
+    let mut unchecked = tests_with_unknown_labels(calm);
+    // Only the tests that do not pass on an instant chain are repeated in real time.
     for speed in [Speed::Instant, Speed::RealTime] {
         // A test may build on any earlier one.
-        let Some(last) = calm.results.tests.iter().rposition(|test| open.contains(&test.id)) else {
+        let Some(last) = calm.results.tests.iter().rposition(|test| unchecked.contains(&test.id)) else {
             break;
         };
         let tests: Vec<_> = calm.results.tests[..=last]
@@ -45,15 +48,16 @@ pub(crate) fn mark_random_fields(calm: &mut Trial, job: &mut Job<'_>) -> anyhow:
         };
         // The search's budget includes the calm runs.
         calm.duration += again.duration;
-        open.retain(|test| !compare(calm, &again, test));
+        unchecked.retain(|test| !compare(calm, &again, test));
     }
     Ok(())
 }
 
+/// The passing tests in which a call that sends returns a string that may be either a status or random.
 fn tests_with_unknown_labels(calm: &Trial) -> BTreeSet<String> {
-    let is_open = |call: &Call<'_>| call.last_send().is_some() && call.result.is_some_and(claim::has_unknown_label);
+    let needs_check = |call: &Call<'_>| call.last_send().is_some() && call.result.is_some_and(claim::has_unknown_label);
     let mut tests = Call::by_test(calm);
-    tests.retain(|id, calls| calm.has_passed(id) && calls.iter().any(is_open));
+    tests.retain(|id, calls| calm.has_passed(id) && calls.iter().any(needs_check));
     tests.into_keys().map(str::to_owned).collect()
 }
 
@@ -64,20 +68,21 @@ pub(super) fn compare(calm: &mut Trial, again: &Trial, test: &str) -> bool {
     }
 
     let calls = Call::by_test(calm).remove(test).unwrap_or_default();
-    let others = Call::by_test(again).remove(test).unwrap_or_default();
-    let mut pairs = Vec::new();
+    let repeated_calls = Call::by_test(again).remove(test).unwrap_or_default();
+    let mut repeated_results = Vec::new();
     for (index, call) in calls.iter().enumerate() {
         let id = call.requests[0].origin.as_ref().and_then(|origin| origin.call.clone());
         if let Some(id) = id
-            && let Some(other) = Call::counterpart(&calls, index, &others)
-            && let Some(result) = others[other].result
+            && let Some(counterpart) = Call::counterpart(&calls, index, &repeated_calls)
+            && let Some(result) = repeated_calls[counterpart].result
         {
-            pairs.push((id, result));
+            repeated_results.push((id, result));
         }
     }
-    for (id, other) in pairs {
+
+    for (id, repeated) in repeated_results {
         if let Some(result) = calm.results.calls.get_mut(&id) {
-            claim::mark_varying(result, other);
+            claim::mark_varying(result, repeated);
         }
     }
     true

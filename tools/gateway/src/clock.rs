@@ -1,4 +1,7 @@
 //! The chain as the gateway's clock. Faults last for blocks, except those that test an app's timeout.
+//!
+//! The clock is *released* when the app ends. From then on every wait returns at once, so that no fault delays the
+//! record.
 
 use std::{
     sync::{Arc, Weak},

@@ -26,7 +26,7 @@ pub struct Effect {
 impl Effect {
     /// The name of an instruction that creates an account.
     pub const CREATION: &'static str = "account creation";
-    /// The same for an associated token account.
+    /// The name of an instruction that creates an associated token account.
     pub const TOKEN_ACCOUNT_CREATION: &'static str = "token account creation";
 
     pub const fn new(name: &'static str, data: u64, accounts: u64) -> Self {
@@ -118,6 +118,7 @@ const NONCE_ADVANCE: &str = "nonce advance";
 /// run.
 fn name_of(program: &Pubkey, data: &[u8]) -> &'static str {
     if *program == system_program::ID {
+        // The tags are those of `CreateAccount` and `Transfer`, each also with a seed, and `AdvanceNonceAccount`.
         match data.first() {
             Some(0 | 3) => Effect::CREATION,
             Some(2 | 11) => SOL_TRANSFER,
@@ -125,6 +126,7 @@ fn name_of(program: &Pubkey, data: &[u8]) -> &'static str {
             _ => "system instruction",
         }
     } else if TOKEN_PROGRAMS.contains(program) {
+        // Each pair of tags is an instruction and its `Checked` variant.
         match data.first() {
             Some(3 | 12) => "token transfer",
             Some(7 | 14) => "token mint",

@@ -184,15 +184,18 @@ impl Kind {
         matches!(self, Self::Delay | Self::Slow)
     }
 
-    /// Whether it can happen at random. A correct app may give up after a failed transaction, which would end its run.
+    /// Whether it can happen at random. `fail-on-chain` cannot, because a correct app may give up after a failed
+    /// transaction, which would end its run.
     pub(crate) const fn is_drawn(self) -> bool {
         !matches!(self, Self::FailOnChain)
     }
 
+    /// Whether it can hit one call of a batch and leave the others alone.
     pub(crate) const fn can_hit_member(self) -> bool {
         matches!(self, Self::RateLimit | Self::Stale | Self::Drop | Self::Delay)
     }
 
+    /// Whether it can hit a whole request with this method and position.
     pub(crate) fn applies_to(self, trigger: &Trigger) -> bool {
         let method = trigger.method.as_str();
         let is_subscription = method.ends_with("Subscribe");
@@ -301,6 +304,7 @@ impl Fault {
 
     /// Whether its kind, length, trigger and member fit together. A fault on a batch also needs the right calls in it.
     pub fn is_valid(&self) -> bool {
+        // The parser has all the rules.
         self.to_string().parse().as_ref() == Ok(self)
     }
 }

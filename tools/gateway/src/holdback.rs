@@ -22,6 +22,7 @@ struct Held {
 pub(crate) struct Holdback(watch::Sender<Option<Held>>);
 
 impl Holdback {
+    /// Holds a transaction until the app has subscribed to it and checked its status, or until those waits run out.
     pub(crate) fn begin(&self, signature: String, clock: &Clock) {
         let until_height = clock.deadline(SUBSCRIPTION_BLOCKS);
         self.0.send_replace(Some(Held {

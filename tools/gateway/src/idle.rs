@@ -2,6 +2,10 @@
 //!
 //! The runner's preload asks when its process is idle. The gateway moves the chain forward, and tells the preload how
 //! far to move the app's clock.
+//!
+//! Only an *instant chain*, which has `--instant` and `--cheatcodes`, can be moved forward. On any other chain, the
+//! app's clock jumps only beyond the *horizon*: the block height at which the fault's transaction has either landed or
+//! expired for good.
 
 use crate::{fault::SEND, origin::Origin, pool::Pool};
 use serde_json::{Value, json};
@@ -12,7 +16,8 @@ use std::{
 use sundog_rpc::Commitment;
 use sundog_types::{Pubkey, lock};
 
-/// Followed by the milliseconds until the app's next timer. The response has the milliseconds that were skipped.
+/// The path at which the preload asks for a skip, followed by the milliseconds until the app's next timer. The response
+/// has the milliseconds that were skipped.
 pub(crate) const PATH: &str = "/sundog/skip/";
 
 /// Skips start short and grow, because a wait that has just begun usually ends by itself.
@@ -29,7 +34,8 @@ const SCRATCH_ACCOUNT: Pubkey = Pubkey::new_from_array([0x5c; 32]);
 
 #[derive(Default)]
 pub(crate) struct Idle {
-    /// Set if this run may skip time. It holds `None` if the chain cannot be moved.
+    /// Unset if this run may not skip time. Otherwise it has the slot time of an instant chain, or `None` for another
+    /// chain.
     pub slot_time: OnceLock<Option<Duration>>,
     state: Mutex<State>,
 }
@@ -66,6 +72,8 @@ impl Idle {
         InFlight(self)
     }
 
+    /// Notes a test's call. A fault starts a new wait for that test, and a send restarts its skips at the shortest
+    /// step.
     pub(crate) fn note_call(&self, method: &str, origin: Option<&Origin>, has_fault: bool) {
         let Some(test) = origin.and_then(|origin| origin.test.as_ref()) else {
             return;
@@ -89,7 +97,12 @@ impl Idle {
         }
     }
 
-    /// Runs `action` on a test's wait, if its time may be skipped now.
+    fn is_idle(&self, test: &str) -> bool {
+        self.while_idle(test, |_| ()).is_some()
+    }
+
+    /// Runs `action` on a test's wait. `None` unless that test got the latest fault, no request is in flight, and the
+    /// other tests are quiet.
     fn while_idle<T>(&self, test: &str, action: impl FnOnce(&mut Wait) -> T) -> Option<T> {
         let State { in_flight, wait } = &mut *lock(&self.state);
         let wait = wait.as_mut()?;
@@ -130,8 +143,9 @@ pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Op
         let blocks = horizon.saturating_sub(height).min(step_blocks).max(1);
         let params = json!([SCRATCH_ACCOUNT.to_string(), {"lamports": 0}]);
         for _ in 0..blocks {
-            // Stop as soon as the test is no longer idle.
-            idle.while_idle(test, |_| ())?;
+            if !idle.is_idle(test) {
+                return None;
+            }
             client.request::<Value>("surfnet_setAccount", &params).ok()?;
         }
     } else if height <= horizon {
@@ -140,6 +154,7 @@ pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Op
     }
 
     idle.while_idle(test, |wait| wait.skipped += step)?;
+    // The app's clock kept running while we made the blocks.
     Some(step.saturating_sub(started.elapsed()).max(Duration::from_millis(1)))
 }
 

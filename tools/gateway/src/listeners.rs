@@ -33,10 +33,13 @@ type Condition = Arc<dyn Fn() -> bool + Send + Sync + RefUnwindSafe>;
 /// on loopback serves gRPC.
 pub struct Listeners {
     listeners: Vec<TcpListener>,
+    /// The RPC and WebSocket addresses that clients connect to.
     addresses: [SocketAddr; 2],
     pub(crate) grpc: TcpListener,
     grpc_address: SocketAddr,
+    /// Reserves the ports, if they were picked as free ones.
     claim: Option<Arc<PortClaim>>,
+    /// Set by [`Self::closed_when`].
     is_closed: Option<Condition>,
 }
 

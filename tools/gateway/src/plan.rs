@@ -1,4 +1,10 @@
 //! Decides which request gets which fault.
+//!
+//! A fault is tied to a request's *position*, its [`Trigger`]. A seed enables some kinds of fault and draws them at the
+//! profile's rates. A short run would miss most of them that way, so three rules inject some early:
+//! - An *opening* fault hits the first send of one of the run's first transactions.
+//! - An *eager* fault hits the first request that it can affect, unless an opening fault does.
+//! - An *urgent* fault is an eager one that takes priority over an opening fault.
 
 use crate::{
     Profile, Trigger,
@@ -63,7 +69,7 @@ pub struct Plan {
 pub(crate) enum Selection {
     /// Each request gets exactly the fault of its position.
     Fixed,
-    /// A request draws only faults that can affect it.
+    /// For a run without an end, such as a localnet's. A request draws only faults that can affect it.
     Endless,
     /// Like `Endless`, for a run that may be short. Each `eager` fault hits the first request that suits it, and `hang`
     /// happens at most once. An eager fault that is also `urgent` displaces an opening fault.
@@ -132,8 +138,8 @@ impl Plan {
         let mut profile = profile.clone();
         profile.rates.retain(|kind, rate| rate.percent > 0 && kind.is_drawn());
         let kinds: Vec<Kind> = profile.rates.keys().copied().collect();
-        let cycle = SEEDS_PER_CYCLE.min(kinds.len() as u64);
-        let round = seed / SEEDS_PER_CYCLE;
+        let cycle_length = SEEDS_PER_CYCLE.min(kinds.len() as u64);
+        let cycle_index = seed / SEEDS_PER_CYCLE;
         let has_other_kinds = kinds.len() > 1;
 
         // The seeds of a cycle share the kinds out in turn, and each seed adds some other kinds at random.
@@ -142,7 +148,8 @@ impl Plan {
             // A client without a timeout waits a hang out, which makes its run much longer. So `hang` gets its turn
             // only in every second cycle, and is never added at random.
             let is_rare = kind == Kind::Hang && has_other_kinds;
-            if index % cycle == seed % cycle && (!is_rare || round % 2 == 1) {
+            let has_turn = index % cycle_length == seed % cycle_length;
+            if has_turn && (!is_rare || cycle_index % 2 == 1) {
                 assigned.push(kind);
             } else if is_rare || !draw(seed, kind, "enabled").is_multiple_of(EXTRA_ONE_IN) {
                 profile.rates.remove(&kind);
@@ -154,12 +161,13 @@ impl Plan {
         let assigned_among =
             |kinds: &[Kind]| -> Vec<Kind> { kinds.iter().copied().filter(|kind| assigned.contains(kind)).collect() };
         let mut opening = assigned_among(&OPENINGS);
-        let rotation = round.checked_rem(opening.len() as u64).unwrap_or_default();
+        let rotation = cycle_index.checked_rem(opening.len() as u64).unwrap_or_default();
         opening.rotate_left(rotation as usize);
 
         let mut eager = assigned_among(&EAGER);
         let mut urgent = vec![Kind::UnrootedTable];
-        if round == 1 {
+        let is_second_cycle = cycle_index == 1;
+        if is_second_cycle {
             eager.extend(assigned_among(&EAGER_IN_SECOND_CYCLE));
             urgent.push(Kind::FrontRun);
         }
@@ -237,8 +245,8 @@ impl Plan {
         self.fault_of(kind, trigger)
     }
 
-    /// Whether a request first sends a transaction whose subscription is going to break. A seed decides that only once
-    /// the app subscribes.
+    /// Whether `send` is the first send of a transaction whose `signatureSubscribe` is going to get `silence` or
+    /// `disconnect`. Always false for a seed, which decides that only once the app subscribes.
     pub(crate) fn loses_notification_of(&self, send: &Trigger) -> bool {
         let Source::Exactly(faults) = &self.source else {
             return false;
@@ -284,7 +292,8 @@ impl Plan {
         let position = trigger.to_string();
         let mut drawn = Vec::new();
         for (kind, rate) in &profile.rates {
-            // These change the chain. If every poll drew them, a polling app would never see a healthy cluster.
+            // These kinds change the chain. If every poll could draw them, a polling app would never see a healthy
+            // cluster, so only a method's 1st, 2nd, 4th, 8th call and so on can.
             let is_throttled = matches!(kind, Kind::Skip | Kind::Strangers) && !trigger.nth.is_power_of_two();
             let number = draw(*seed, *kind, &position);
             if kind.is_drawn() && !is_throttled && number % 100 < u64::from(rate.percent) && suits(*kind) {

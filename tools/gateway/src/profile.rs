@@ -13,6 +13,7 @@ const PERCENT_MAX: u32 = 90;
 /// The most lengths of one fault. Each length of `stale` takes a node.
 const LENGTHS_MAX: usize = 4;
 
+/// The built-in profiles other than `calm`, which has no faults.
 const STRESSED: [&str; 3] = ["production", "congested", "outage"];
 
 /// A percentage and the lengths to choose from.

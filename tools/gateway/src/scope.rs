@@ -1,4 +1,7 @@
 //! Limits a plan to the product's requests, or to those of one test.
+//!
+//! The *product* is the code that the tests call. A request's *position* is a [`Trigger`], such as "the second
+//! `getBalance` after the third transaction". Positions are counted both for the whole run and for each test.
 
 use crate::{
     Trigger,
@@ -17,15 +20,16 @@ const TESTS_MAX: usize = 64;
 pub enum Scope {
     #[default]
     Everything,
-    /// The product's. Positions still count every request, so the same faults can be injected without a scope.
+    /// The product's requests. Positions still count every request, so the same faults can be injected without a scope.
     Product,
-    /// The product's, in the test with this name. Positions count only those.
+    /// The product's requests in the test with this name. Positions count only those.
     Test(String),
-    /// The same for several tests. It has a test's id for each of the plan's faults, in the same order.
+    /// Like `Test`, for several tests. It has a test's id for each of the plan's faults, in the same order.
     Tests(Vec<String>),
 }
 
 impl Scope {
+    /// Whether a request from this origin can get a fault.
     pub(crate) fn covers(&self, origin: Option<&Origin>) -> bool {
         match self {
             Self::Everything => true,
@@ -39,6 +43,7 @@ impl Scope {
         }
     }
 
+    /// Whether the plan's positions are those within a test, and not within the run.
     pub(crate) const fn counts_by_test(&self) -> bool {
         matches!(self, Self::Test(_) | Self::Tests(_))
     }

@@ -1,4 +1,7 @@
 //! Fits a seed's faults to the app's requests, so that none is spent on a request that it cannot affect.
+//!
+//! A request gets the first of these that can affect it: an urgent fault, an opening fault, an eager fault, `stale` on
+//! a first lookup, or a fault drawn at the profile's rates. [`crate::plan`] defines those terms.
 
 use crate::{
     Trigger,
@@ -8,7 +11,7 @@ use crate::{
 };
 use std::collections::BTreeSet;
 
-/// Subscription methods whose first call is recognized. A node has fewer, so further ones are not remembered.
+/// How many subscription methods are remembered. A node has fewer, so only invalid ones can exceed this.
 const STREAMS_MAX: usize = 32;
 
 /// The properties of a request, other than its method, that decide which faults can affect it.
@@ -60,12 +63,27 @@ fn is_first_lookup(trigger: &Trigger) -> bool {
     trigger.nth == 1 && matches!(trigger.method.as_str(), "getBlock" | "getTransaction")
 }
 
+/// A kind of fault that the run has had. A skip means one thing to a sender and another to an indexer, so an eager
+/// fault happens once on a first send and once on another request.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Selected {
+    kind: Kind,
+    is_on_first_send: bool,
+}
+
+impl Selected {
+    fn at(kind: Kind, trigger: &Trigger) -> Self {
+        Self {
+            kind,
+            is_on_first_send: trigger.is_first_send(),
+        }
+    }
+}
+
 /// Selects each request's fault, and remembers which faults the run has had.
 #[derive(Default)]
 pub(crate) struct FaultSelector {
-    /// Each kind so far, and whether it hit a first send. A skip means one thing to a sender and another to an indexer,
-    /// so an eager fault happens once for each.
-    selected: BTreeSet<(Kind, bool)>,
+    selected: BTreeSet<Selected>,
     /// The subscription methods that the app has called, and `grpc`.
     streams: BTreeSet<String>,
 }
@@ -74,7 +92,11 @@ impl FaultSelector {
     /// The fault for a request, if any.
     pub(crate) fn select(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
         let fault = self.select_at(plan, trigger, target);
-        if plan.scope != Scope::Everything || !self.note_stream(&trigger.method) {
+        if plan.scope != Scope::Everything {
+            return fault;
+        }
+        let is_first_stream = self.note_stream(&trigger.method);
+        if !is_first_stream {
             return fault;
         }
 
@@ -84,14 +106,17 @@ impl FaultSelector {
             transaction: 0,
             ..trigger.clone()
         };
-        match (&plan.source, &plan.selection) {
-            (Source::Exactly(_), _) => fault.or_else(|| plan.fault_at(&first)),
-            (_, Selection::Fixed) => fault,
-            _ => Some(Fault {
-                trigger: first,
-                ..fault?
-            }),
+        if matches!(plan.source, Source::Exactly(_)) {
+            return fault.or_else(|| plan.fault_at(&first));
         }
+        if plan.selection == Selection::Fixed {
+            return fault;
+        }
+        // Report a seed's fault at 0.1, where a repeated run will find it whichever request wins.
+        fault.map(|fault| Fault {
+            trigger: first,
+            ..fault
+        })
     }
 
     /// Notes a call, and returns whether it opens the first stream of its method.
@@ -103,6 +128,7 @@ impl FaultSelector {
         self.streams.insert(method.to_owned())
     }
 
+    /// The fault for a request at exactly this position.
     fn select_at(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
         let planned = plan.fault_at(trigger);
         // A fee query starts the congestion of the next send, so congestion must depend on the position alone.
@@ -112,7 +138,7 @@ impl FaultSelector {
         }
 
         let kind = self.select_kind(plan, trigger, target)?;
-        self.selected.insert((kind, trigger.is_first_send()));
+        self.selected.insert(Selected::at(kind, trigger));
 
         let member = plan
             .choose(kind, &format!("{trigger} member"), &target.member_choices(kind))
@@ -135,10 +161,10 @@ impl FaultSelector {
         };
 
         // A client without a timeout waits out every hang, so a run gets at most one.
-        let has_hung = self.selected.iter().any(|(kind, _)| *kind == Kind::Hang);
+        let has_hung = self.selected.iter().any(|selected| selected.kind == Kind::Hang);
         let suits = |kind| suits(kind) && !(kind == Kind::Hang && has_hung);
 
-        let is_new = |kind| !self.selected.contains(&(kind, trigger.is_first_send()));
+        let is_new = |kind| !self.selected.contains(&Selected::at(kind, trigger));
         let eager_kind = eager.iter().copied().find(|kind| is_new(*kind) && suits(*kind));
         if eager_kind.is_some_and(|kind| urgent.contains(&kind)) {
             return eager_kind;

@@ -1,4 +1,7 @@
 //! Keeps faults away from a test's set-up: cheats, airdrops, their confirmations, and test code's transactions.
+//!
+//! A *lagging node* stays some slots behind the primary node, and serves the requests that get the `stale` fault. It
+//! must have the set-up before the code under test reads from it.
 
 use crate::{Commitment, call::Call, clock::Clock, pool::Pool};
 use std::{
@@ -17,9 +20,9 @@ use sundog_types::{
 const AIRDROPS_MAX: usize = 16_384;
 /// The longest wait for a node to see the set-up, in blocks: the longest lag, and a blockhash's life.
 const WAIT_BLOCKS: u32 = 350;
-/// Test code's transactions that are waited for. Older ones have had the time to land.
+/// How many of test code's latest transactions are waited for. Older ones have had the time to land.
 const PENDING_MAX: usize = 64;
-/// The longest wait for them, in blocks. A test may send one that never lands on purpose.
+/// The longest wait for those transactions, in blocks. A test may deliberately send one that never lands.
 const LANDING_WAIT_BLOCKS: u32 = 20;
 
 pub(crate) struct Setup {

@@ -50,12 +50,14 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Counts a call, notes its position in the exchange, and returns its fault.
+    /// Gives a call its position among the app's requests, notes that in the exchange, and returns the call's fault.
     pub(crate) fn fault_for(&self, call: &Call, target: &Target, exchange: &mut Exchange) -> Option<Fault> {
+        // Airdrops are set-up, so their confirmations get neither a position nor a fault.
         if self.setup.confirms_airdrop(call) {
             return None;
         }
 
+        // A bundle counts as one transaction, with its id in place of a signature.
         let signature = call.bundle_id().or_else(|| call.signatures().pop());
         let position = lock(&self.positions).next(&call.method, signature.as_deref(), exchange.origin.as_deref());
         exchange.position = position.in_test;
@@ -65,6 +67,7 @@ impl Shared {
         let mut fault = None;
         if let Some(trigger) = &position.in_scope {
             fault = lock(&self.selector).select(&plan, trigger, target);
+            // A later fault will break this transaction's subscription, so it must not be confirmed before then.
             if fault.is_none()
                 && plan.loses_notification_of(trigger)
                 && let Some(signature) = signature

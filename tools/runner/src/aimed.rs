@@ -1,77 +1,99 @@
 //! Extra runs after a script's default seeds, with faults on its first send that a seed rarely or never picks.
+//!
+//! A *script* is a command whose tests cannot be told apart, so that its exit code decides whether a run failed.
 
 use crate::trial::Trial;
 use sundog_gateway::{
-    Fact, Profile, Trigger,
+    Fact, Profile, Transaction, Trigger,
     fault::{Fault, Kind},
-    journal::Record,
+    journal::{Event, Record},
 };
 
-pub(crate) fn faults(profile: &Profile, calm: &Record) -> Vec<Fault> {
-    let first = calm
-        .events
-        .iter()
-        .find(|event| event.transaction().is_some() && event.member.is_none());
-    let Some(send) = first else { return Vec::new() };
+/// The faults that get a run each. Seeds never draw `fail-on-chain`, and rarely draw `hang`.
+const AIMED_KINDS: [Kind; 2] = [Kind::FailOnChain, Kind::Hang];
 
-    let trigger = Trigger {
+/// The aimed faults that the profile enables, placed on the script's first send. Empty if the calm run sent no
+/// transaction outside a batch.
+pub(crate) fn faults(profile: &Profile, calm: &Record) -> Vec<Fault> {
+    let is_unbatched_send = |event: &&Event| event.transaction().is_some() && event.member.is_none();
+    let Some(send) = calm.events.iter().find(is_unbatched_send) else {
+        return Vec::new();
+    };
+    let first_send = Trigger {
         transaction: 1,
         method: send.method.clone(),
         nth: 1,
     };
-    let kinds = [Kind::FailOnChain, Kind::Hang]
+
+    let is_enabled = |kind: &Kind| profile.longest(*kind).is_some();
+    // Neither kind lasts for a number of blocks.
+    let length = 0;
+    AIMED_KINDS
         .into_iter()
-        .filter(|kind| profile.longest(*kind).is_some());
-    kinds
-        .map(|kind| Fault::new(kind, 0, trigger.clone()))
+        .filter(is_enabled)
+        .map(|kind| Fault::new(kind, length, first_send.clone()))
         .filter(Fault::is_valid)
         .collect()
 }
 
-/// Judges a script whose transaction failed on chain, and returns a note if it is excused.
+/// Corrects `trial.failure` if the run's only fault was `fail-on-chain`, after which an exit code means something else.
 ///
-/// It may rightly give up with an error, so its exit code counts only if it went on to look for the effect.
+/// A script that exits with 0 has failed if it saw its transaction land and did not send another. A script that exits
+/// with an error has passed if it simply gave up, in which case this returns a note for the user.
 pub(crate) fn judge_failed_send(trial: &mut Trial) -> Option<String> {
-    let record = &trial.record;
-    if !matches!(
-        record.faults()[..],
-        [Fault {
-            kind: Kind::FailOnChain,
-            ..
-        }]
-    ) {
+    let failed = transaction_failed_on_chain(&trial.record)?;
+    let reaction = Reaction::of(&trial.record, failed);
+
+    if trial.failure.is_none() {
+        if reaction.saw_landing && !reaction.sent_another {
+            trial.failure = Some("false success: exit code 0, although its transaction failed".to_owned());
+        }
         return None;
     }
 
-    let failed = record
-        .events
-        .iter()
-        .find(|event| event.fault.is_some())?
-        .transaction()?;
-    let saw_landing = |fact: &Fact| matches!(fact, Fact::SawLanded { signature, .. } if *signature == failed.signature);
-    let since_told: Vec<_> = record
-        .facts()
-        .map(|(_, fact)| fact)
-        .skip_while(|fact| !saw_landing(fact))
-        .collect();
+    // A script that went on to look for the transaction's effect has missed the failure.
+    if reaction.read_written_account || trial.has_hung || !trial.warnings.is_empty() {
+        return None;
+    }
+    let excused = trial.failure.take();
+    excused.map(|why| format!("note: truthful error: {why} after its transaction failed"))
+}
 
-    let mut has_sent_another = false;
-    let mut has_looked = false;
-    for fact in &since_told {
-        match fact {
-            Fact::Sent { transaction, .. } => has_sent_another |= transaction.signature != failed.signature,
-            Fact::Read { address, .. } => has_looked |= failed.writes.contains(address),
-            _ => {}
+/// The transaction that `fail-on-chain` hit, if that was the run's only fault.
+fn transaction_failed_on_chain(record: &Record) -> Option<&Transaction> {
+    let faults = record.faults();
+    if faults.len() != 1 || faults[0].kind != Kind::FailOnChain {
+        return None;
+    }
+    record.events.iter().find(|event| event.fault.is_some())?.transaction()
+}
+
+/// What a script did once it had learned that its failed transaction was in a block. All false if it never did.
+#[derive(Default)]
+struct Reaction {
+    saw_landing: bool,
+    sent_another: bool,
+    /// Whether it read an account that the failed transaction would have written.
+    read_written_account: bool,
+}
+
+impl Reaction {
+    fn of(record: &Record, failed: &Transaction) -> Self {
+        let mut reaction = Self::default();
+        for (_, fact) in record.facts() {
+            match fact {
+                Fact::SawLanded { signature, .. } => reaction.saw_landing |= *signature == failed.signature,
+                Fact::Sent { transaction, .. } if reaction.saw_landing => {
+                    reaction.sent_another |= transaction.signature != failed.signature;
+                }
+                Fact::Read { address, .. } if reaction.saw_landing => {
+                    reaction.read_written_account |= failed.writes.contains(address);
+                }
+                _ => {}
+            }
         }
+        reaction
     }
-
-    if trial.failure.is_none() && !since_told.is_empty() && !has_sent_another {
-        trial.failure = Some("false success: exit code 0, although its transaction failed".to_owned());
-    } else if !has_looked && !trial.has_hung && trial.warnings.is_empty() {
-        let why = trial.failure.take()?;
-        return Some(format!("note: truthful error: {why} after its transaction failed"));
-    }
-    None
 }
 
 #[cfg(test)]

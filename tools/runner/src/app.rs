@@ -16,7 +16,7 @@ const OUTPUT_BYTES_MAX: u64 = 16 * 1024;
 
 /// How long an interrupted app may take to clean up before it is killed.
 const CLEANUP_WAIT: Duration = Duration::from_secs(5);
-/// The same for an app that the search stops, which happens in many runs.
+/// How long an app that the search stops may take to clean up. This is short, because it happens in many runs.
 const STOP_WAIT: Duration = Duration::from_millis(500);
 
 /// The failure of an app that its caller stopped.
@@ -24,6 +24,7 @@ pub(crate) const STOPPED: &str = "stopped";
 
 /// What to run, and for how long at most.
 pub(crate) struct Launch<'a> {
+    /// The program and its arguments.
     pub words: &'a [String],
     pub environment: &'a [(&'a str, String)],
     pub limit: Duration,
@@ -58,7 +59,7 @@ pub(crate) fn run(
     let (mut group, mut child) = ProcessGroup::spawn(&mut command)?;
 
     let mut echoed = 0;
-    let mut catch_up = || {
+    let mut echo_new_output = || {
         if let Some(output) = &mut echo {
             // A closed pipe must not fail the tests.
             let _ = copy_new(&log, &mut echoed, output);
@@ -68,7 +69,7 @@ pub(crate) fn run(
     let deadline = Instant::now() + limit;
     let mut is_stopped = false;
     let status = wait(&mut child, || {
-        catch_up();
+        echo_new_output();
         is_stopped = stop();
         is_stopped || Instant::now() >= deadline || interrupt.is_asked()
     })?;
@@ -83,7 +84,7 @@ pub(crate) fn run(
     // The app's own process may have left the group.
     let _ = child.kill();
     child.wait()?;
-    catch_up();
+    echo_new_output();
     if interrupt.is_asked() {
         bail!("interrupted");
     }

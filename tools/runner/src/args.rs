@@ -111,6 +111,7 @@ impl TestArgs {
         }
     }
 
+    /// The flags that run these seeds on this command's tests.
     pub(crate) fn seeds_flags(&self, seeds: &Range<u64>) -> String {
         format!(
             "--conditions {} --seeds {}..{} {}",
@@ -121,6 +122,7 @@ impl TestArgs {
         )
     }
 
+    /// The flags that choose this command's tests.
     pub(crate) fn test_flags(&self) -> String {
         let mut words = Vec::new();
         if self.whole_suite {

@@ -50,7 +50,8 @@ pub(crate) fn fault_lines(record: &Record) -> Vec<Line> {
     lines
 }
 
-/// A busy machine skips slots without any fault, and the app may have ended because of that.
+/// A note if the app's last request met a skipped slot that no fault explains. A busy machine skips slots too, and the
+/// app may have ended because of that.
 fn unplanned_skip(record: &Record) -> Option<String> {
     let last = record.events.last()?;
     if last.error_code != Some(SLOT_SKIPPED) {
@@ -105,6 +106,7 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
     let length = fault.length;
     let detail = event.detail.as_deref().unwrap_or_default();
     let what = match fault.kind {
+        // These faults get their detail once they have taken effect.
         Kind::Congestion | Kind::Skip | Kind::Fork | Kind::Strangers | Kind::FrontRun | Kind::FailOnChain
             if detail.is_empty() =>
         {
@@ -149,7 +151,8 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         _ => detail.to_owned(),
     };
 
-    let Some(Fact::Sent { transaction, .. }) = event.facts.first() else {
+    // For a send, add what became of its transaction.
+    let Some(transaction) = event.transaction() else {
         return what;
     };
     let was_lost = matches!(fault.kind, Kind::Drop | Kind::LostAuction) || fault.kind.is_refusal();
@@ -210,7 +213,7 @@ pub(crate) fn fix(event: &Event, kind: Kind) -> &'static str {
     }
 }
 
-/// Only some methods take `minContextSlot`, and only some return a context.
+/// The fix for a stale read. Only some methods take `minContextSlot`, and only some return a context.
 fn stale_fix(method: &str) -> &'static str {
     match method {
         "getAccountInfo"

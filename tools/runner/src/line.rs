@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// The lines that a finding keeps as fields have their own variants.
+/// A labeled line. Those that a finding also stores as fields have their own variants.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Line {
     /// What went wrong.

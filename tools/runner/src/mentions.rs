@@ -1,4 +1,6 @@
 //! Which signatures a request names, and which call a subscription to one belongs to.
+//!
+//! An event's *origin* is the test, the call into the product and the line that made the request.
 
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_gateway::{Fact, journal::Event, origin::Origin};
@@ -7,7 +9,7 @@ const HISTORY: &str = "getSignaturesForAddress";
 const STATUS: &str = "getSignatureStatuses";
 pub(crate) const NOTIFICATION: &str = "signatureNotification";
 
-/// The signatures that a request asks about. A history only happens to list its signatures.
+/// The signatures that a request asks about. `getSignaturesForAddress` only returns signatures, so it names none.
 pub(crate) fn named_by(request: &Event) -> impl Iterator<Item = &str> {
     let facts = if request.method == HISTORY {
         &[]
@@ -27,7 +29,7 @@ pub(crate) fn named_by(request: &Event) -> impl Iterator<Item = &str> {
 /// A client with a shared WebSocket subscribes when the socket opens, which is outside any call. But it then asks for
 /// the same signature's status over HTTP, where the origin is known.
 pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
-    let mut next_to_ask = BTreeMap::new();
+    // The origin of each transaction's first send, by signature.
     let mut senders = BTreeMap::new();
     for event in events.iter().rev() {
         if let Some(sent) = event.transaction()
@@ -37,6 +39,8 @@ pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
         }
     }
 
+    // We walk backwards, so this has the origin of each signature's next status request after the current event.
+    let mut next_to_ask = BTreeMap::new();
     for event in events.iter_mut().rev() {
         for signature in named_by(event) {
             match (event.method.as_str(), &event.origin) {
@@ -57,16 +61,17 @@ pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
             continue;
         };
 
-        // Concurrent calls of one function each wait for their own transaction.
-        let sibling = senders
+        // If the guessed function of the guessed test sent this transaction, only the call can be wrong: concurrent
+        // calls of one function each wait for their own transaction.
+        let sender = senders
             .get(signature)
             .filter(|sender| sender.entry == guess.entry && sender.test == guess.test);
-        let from_sibling = sibling.map(|sender| with_call(&guess, sender));
-        let Some(owner) = from_sibling.or_else(|| next_to_ask.get(signature).cloned()) else {
+        let from_sender = sender.map(|sender| with_call(&guess, sender));
+        let Some(owner) = from_sender.or_else(|| next_to_ask.get(signature).cloned()) else {
             continue;
         };
 
-        // The gateway has counted it among the requests of the test that was guessed.
+        // The gateway numbered the request within the guessed test, so its position means nothing in another test.
         if owner.product_test() != guess.product_test() {
             event.position = None;
         }
@@ -74,6 +79,7 @@ pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
     }
 }
 
+/// A copy of `origin` that belongs to the call of `other`.
 fn with_call(origin: &Origin, other: &Origin) -> Arc<Origin> {
     let mut origin = origin.clone();
     origin.call.clone_from(&other.call);

@@ -1,5 +1,5 @@
-//! Chooses a slot time that this machine keeps up with. A starved cluster abandons most of its blocks, which would add
-//! faults that no seed explains.
+//! Chooses a slot time that this machine keeps up with. A *starved* cluster, which lacks the CPU time for its slots,
+//! abandons most of its blocks, and that would add faults that no seed explains.
 
 use std::time::{Duration, Instant};
 use sundog_client::Client;
@@ -22,15 +22,17 @@ const FAULTED_STALL_TIME: Duration = Duration::from_secs(45);
 /// The slot time of all runs, unless the user chose one.
 #[derive(Clone)]
 pub(crate) struct AdaptiveSlotTime {
+    /// `None` if the user chose the slot time.
     slot_ms: Option<u64>,
+    /// Whether new clusters are accepted without being measured.
     is_settled: bool,
 }
 
 impl AdaptiveSlotTime {
-    pub(crate) fn new(is_given: bool) -> Self {
+    pub(crate) fn new(is_user_chosen: bool) -> Self {
         Self {
-            slot_ms: if is_given { None } else { Some(SHORTEST_SLOT_MS) },
-            is_settled: is_given,
+            slot_ms: if is_user_chosen { None } else { Some(SHORTEST_SLOT_MS) },
+            is_settled: is_user_chosen,
         }
     }
 
@@ -41,13 +43,14 @@ impl AdaptiveSlotTime {
     /// Whether a new cluster keeps up. If not, the next one gets longer slots. Only the first runs are measured.
     pub(crate) fn accepts(&mut self, cluster: &Cluster, interrupt: &Interrupt) -> bool {
         match self.slot_ms {
-            Some(slot_ms) if !self.is_settled => self.note(count_blocks(cluster, slot_ms, interrupt)),
+            Some(slot_ms) if !self.is_settled => self.note_measurement(count_blocks(cluster, slot_ms, interrupt)),
             _ => true,
         }
     }
 
-    /// Records a measurement. A slow cluster is accepted too if the slots cannot grow any longer.
-    fn note(&mut self, blocks: u64) -> bool {
+    /// Takes the blocks that a cluster confirmed in [`WATCHED_SLOTS`], and returns whether it is accepted. Too few
+    /// blocks lengthen the slots, and are accepted only if the slots cannot grow any longer.
+    fn note_measurement(&mut self, blocks: u64) -> bool {
         let is_accepted = blocks >= BLOCKS_MIN || !self.slow_down();
         self.is_settled |= is_accepted;
         is_accepted
@@ -57,7 +60,7 @@ impl AdaptiveSlotTime {
         self.slot_ms.is_some_and(|slot_ms| slot_ms < LONGEST_SLOT_MS)
     }
 
-    /// Doubles the slot time, if it can grow.
+    /// Doubles the slot time, and returns whether it could still grow.
     pub(crate) fn slow_down(&mut self) -> bool {
         let slot_ms = match self.slot_ms {
             Some(slot_ms) if self.can_slow_down() => slot_ms,
@@ -90,6 +93,7 @@ impl Progress {
         {
             expected = expected.saturating_sub(fault.length.into());
         }
+        // A shorter run is too small a sample.
         expected >= WATCHED_SLOTS && 2 * self.blocks < expected
     }
 }
@@ -98,6 +102,7 @@ impl Progress {
 pub(crate) struct StallWatch {
     slot_ms: u64,
     period: Duration,
+    /// The total progress at the end of the previous period.
     last: Progress,
 }
 
@@ -124,6 +129,7 @@ impl StallWatch {
         self.end_period(meter.read())
     }
 
+    /// Starts the next period, and returns whether the one that ended had under a quarter of its blocks.
     fn end_period(&mut self, total: Progress) -> bool {
         let last = std::mem::replace(&mut self.last, total);
         let expected = total.time.saturating_sub(last.time).as_millis() as u64 / self.slot_ms;
@@ -148,7 +154,7 @@ impl Meter {
         }
     }
 
-    /// A node that does not respond has made no progress.
+    /// The progress since the start. A node that does not respond has made none.
     pub(crate) fn read(&self) -> Progress {
         let time = self.started.elapsed();
         let heights = height(&self.client).zip(self.first_height);
@@ -168,6 +174,7 @@ fn count_blocks(cluster: &Cluster, slot_ms: u64, interrupt: &Interrupt) -> u64 {
     let meter = Meter::start(cluster);
     for _ in 0..WATCHED_SLOTS {
         if interrupt.is_asked() {
+            // Report a healthy cluster, so that the caller does not start another one.
             return WATCHED_SLOTS;
         }
         std::thread::sleep(Duration::from_millis(slot_ms));
@@ -183,10 +190,16 @@ mod tests {
     fn slots_grow_until_the_cluster_keeps_up() {
         sundog_terminal::mute();
         let mut pace = AdaptiveSlotTime::new(false);
-        assert_eq!([7, 19, 20].map(|blocks| pace.note(blocks)), [false, false, true]);
+        assert_eq!(
+            [7, 19, 20].map(|blocks| pace.note_measurement(blocks)),
+            [false, false, true]
+        );
         assert_eq!((pace.slot_ms(), pace.is_settled), (Some(200), true));
         let mut starved = AdaptiveSlotTime::new(false);
-        assert_eq!([0; 4].map(|blocks| starved.note(blocks)), [false, false, false, true]);
+        assert_eq!(
+            [0; 4].map(|blocks| starved.note_measurement(blocks)),
+            [false, false, false, true]
+        );
         assert_eq!(AdaptiveSlotTime::new(true).slot_ms(), None);
     }
 

@@ -32,12 +32,13 @@ pub(crate) type Rerun<'a> = dyn FnMut(&[Fault]) -> anyhow::Result<Option<Trial>>
 
 struct Reducer<'a, 'b> {
     best: Reduction,
+    /// The sets of faults under which the app passed, so that none is run twice.
     passed: Vec<Vec<Fault>>,
     rerun: &'a mut Rerun<'b>,
     is_out_of_time: bool,
 }
 
-/// Reduces a failed run.
+/// Finds the smallest subset of a failed run's faults that still fails, and then measures how reliably it does.
 pub(crate) fn reduce(trial: Trial, rerun: &mut Rerun<'_>) -> anyhow::Result<Reduction> {
     let faults = trial.record.faults();
     let suspects = suspects(&trial);
@@ -110,12 +111,10 @@ fn suspects(trial: &Trial) -> Vec<Fault> {
         .filter_map(|event| Some((event, event.fault.as_ref()?)))
         .collect();
     faulted.sort_by_key(|(event, fault)| {
-        // The polls that follow a transaction must not crowd out what happened to it.
-        let position = (
-            std::cmp::Reverse(fault.trigger.transaction),
-            !fault.trigger.is_first_send() && event.bundle_index.is_none(),
-        );
-        (Suspicion::of(trial, event, fault), position)
+        let latest_first = std::cmp::Reverse(fault.trigger.transaction);
+        // A send comes before the polls that follow it, so that they do not crowd out what happened to the transaction.
+        let is_send = fault.trigger.is_first_send() || event.bundle_index.is_some();
+        (Suspicion::of(trial, event, fault), latest_first, !is_send)
     });
 
     for (_, fault) in faulted {
@@ -126,7 +125,8 @@ fn suspects(trial: &Trial) -> Vec<Fault> {
     suspects
 }
 
-/// Moves a fault to where its request is when no earlier call was refused. A fault on a retry cannot happen alone.
+/// Moves a fault from a retry back to the request that was refused. Without the earlier refusals there would be no
+/// retry, so the fault could not happen alone.
 fn without_retries(fault: &Fault, all: &[Fault]) -> Fault {
     let mut moved = fault.clone();
     for earlier in all.iter().rev() {
@@ -142,7 +142,7 @@ fn without_retries(fault: &Fault, all: &[Fault]) -> Fault {
 }
 
 impl Reducer<'_, '_> {
-    /// Tries a proper subset of the best set, and makes it the best if it fails.
+    /// Runs a proper subset of the best set. If the app fails, makes that the best set and returns true.
     fn try_subset(&mut self, faults: Vec<Fault>) -> anyhow::Result<bool> {
         let is_smaller = !faults.is_empty() && faults.len() < self.best.faults.len();
         if !is_smaller || self.is_out_of_time || self.passed.contains(&faults) {
@@ -160,6 +160,7 @@ impl Reducer<'_, '_> {
 
         // A fault whose request never came is not part of the cause.
         let happened = trial.record.faults();
+        // This run counts as an attempt at the new set only if it was asked for exactly that set.
         let attempts = u32::from(happened.len() == faults.len());
         self.best = Reduction {
             faults: happened,
@@ -183,11 +184,10 @@ impl Reducer<'_, '_> {
                     start += chunk;
                 }
             }
-            chunk = if chunk == 1 {
-                0
-            } else {
-                chunk.min(self.best.faults.len()).div_ceil(2)
-            };
+            if chunk == 1 {
+                break;
+            }
+            chunk = chunk.min(self.best.faults.len()).div_ceil(2);
         }
         Ok(())
     }

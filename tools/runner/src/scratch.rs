@@ -16,14 +16,16 @@ use tempfile::TempDir;
 /// A process that has this variable set to the directory is killed before the directory is removed.
 pub(crate) const MARKER: &str = "_SUNDOG_SCRATCH";
 
-/// Runs the script of a [`Cleanup`] that was never dropped.
+/// The guard's command that runs the script of a [`Cleanup`] that was never dropped. `$1` is `MARKER=directory`, so
+/// `${1#*=}` is the directory.
 const CLEAN_UP: &str = r#"/bin/sh "${1#*=}/cleanup""#;
-/// A node that is still exiting can create a file during the first attempt.
+/// The guard's command that removes the directory. It retries, because a node that is still exiting can create a file
+/// during the first attempt.
 const REMOVE: &str = r#"for _ in 1 2 3 4 5 6 7 8 9 10; do rm -rf -- "${1#*=}" && break; sleep 1; done"#;
 
 pub(crate) struct Scratch {
     directory: TempDir,
-    /// A shell that cleans up after a line or at the end of its input, which the kernel closes even after SIGKILL.
+    /// A shell that cleans up once it reads a line or its input closes. The kernel closes that even if we get SIGKILL.
     guard: Child,
 }
 
@@ -75,11 +77,11 @@ impl Cleanup {
         }
     }
 
-    /// A directory stays if something else has put a file into it.
+    /// Creates a directory and its missing parents. They are removed later only if they are empty.
     pub(crate) fn create_directory(&self, path: &Path) -> std::io::Result<()> {
         let missing = path.ancestors().take_while(|ancestor| !ancestor.exists());
         let missing: Vec<_> = missing.map(|ancestor| quoted(&ancestor.to_string_lossy())).collect();
-        // Directories go last, and the newest first.
+        // The script collects directories in its arguments, newest first, and removes them on exit, after the links.
         self.add(&format!(
             r#"set -- {} "$@"; trap 'rmdir -- "$@"' EXIT"#,
             missing.join(" ")
@@ -92,6 +94,7 @@ impl Cleanup {
         std::os::unix::fs::symlink(target, path)
     }
 
+    /// Appends a line to the cleanup script.
     fn add(&self, line: &str) -> std::io::Result<()> {
         File::options()
             .create(true)

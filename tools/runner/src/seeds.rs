@@ -20,27 +20,31 @@ use sundog_terminal::say;
 /// A failure with more faults is repeated by its seed, to keep the command short.
 const REPEATED_FAULTS_MAX: usize = 16;
 
+/// The state of a seeded search.
 pub(crate) struct Seeds<'a, 'b> {
     pub args: &'a TestArgs,
     pub job: &'b mut Job<'a>,
     pub reporter: &'b mut Reporter<'a>,
-    /// The calm run of a suite whose requests have origins. A script is all product, and its exit code judges it.
-    pub suite: Option<Trial>,
+    /// The calm run, if the app is a suite whose requests can be traced to tests. `None` for a script, in which any
+    /// request can get a fault and the exit code decides.
+    pub suite_calm_run: Option<Trial>,
     /// Whether the calm run asked for recent fees.
     pub reads_fees: bool,
 }
 
 impl Seeds<'_, '_> {
+    /// Runs this shard's seeds, and then each of the `aimed` faults alone. Stops at the first failure, unless
+    /// `--keep-going` is set.
     pub(crate) fn run(mut self, profile: &Profile, aimed: &[Fault]) -> anyhow::Result<()> {
         let started = Instant::now();
         let seeds = self.args.seeds_or_default();
-        let is_late = || {
+        let is_over_budget = || {
             self.args
                 .budget
                 .is_some_and(|budget| started.elapsed().as_secs() >= budget)
         };
         for seed in self.args.shard.map_or(seeds.clone(), |shard| shard.seed_range(&seeds)) {
-            if is_late() {
+            if is_over_budget() {
                 say(format_args!(
                     "the time ran out before seed {seed}; raise --budget, or use --shard"
                 ));
@@ -62,15 +66,15 @@ impl Seeds<'_, '_> {
         }
 
         for fault in aimed {
-            if !is_late() && (self.args.keep_going || !self.reporter.report.has_failures()) {
-                self.aim(fault)?;
+            if !is_over_budget() && (self.args.keep_going || !self.reporter.report.has_failures()) {
+                self.try_aimed_fault(fault)?;
             }
         }
         Ok(())
     }
 
     /// Runs a script with one fault. A failure counts only if it repeats.
-    fn aim(&mut self, fault: &Fault) -> anyhow::Result<()> {
+    fn try_aimed_fault(&mut self, fault: &Fault) -> anyhow::Result<()> {
         let plan = Plan::exactly(vec![fault.clone()]);
         let mut trial = self.trial(fault.kind.name(), plan.clone())?;
         if trial.failure.is_some() {
@@ -90,9 +94,10 @@ impl Seeds<'_, '_> {
         self.reporter.record(Run::of(fault.kind.name(), &trial, lines))
     }
 
+    /// Runs the app once under a plan, decides whether it failed, and prints one line about it.
     fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
         show_progress(name);
-        let scope = if self.suite.is_some() {
+        let scope = if self.suite_calm_run.is_some() {
             Scope::Product
         } else {
             Scope::Everything
@@ -108,7 +113,7 @@ impl Seeds<'_, '_> {
             say(note);
         }
 
-        if let Some(calm) = &self.suite {
+        if let Some(calm) = &self.suite_calm_run {
             trial.ensure_complete()?;
             let is_denied = self.args.deny_warnings && !trial.warnings.is_empty();
             // Tests after a timeout or a crash did not run, so they did not pass.
@@ -127,6 +132,8 @@ impl Seeds<'_, '_> {
         Ok(trial)
     }
 
+    /// Describes the most serious finding among the tests that passed the calm run. Verdicts that do not fail the
+    /// search are printed as notes.
     fn worst_finding(&self, calm: &Trial, trial: &Trial) -> Option<String> {
         let mut findings = Vec::new();
         for test in calm.results.with_status(Status::Passed) {
@@ -166,7 +173,8 @@ impl Seeds<'_, '_> {
         lines.extend(warning_lines(&reduction.trial));
 
         // `--inject` alone judges by the exit code, which a suite's finding may not change.
-        let is_injectable = self.suite.is_none() && (1..=REPEATED_FAULTS_MAX).contains(&reduction.faults.len());
+        let is_injectable =
+            self.suite_calm_run.is_none() && (1..=REPEATED_FAULTS_MAX).contains(&reduction.faults.len());
         let selection = if is_injectable {
             inject_flag(&reduction.faults)
         } else {

@@ -1,4 +1,7 @@
 //! `sundog test`: makes the calm run, picks the search that suits the app, and sets the exit code.
+//!
+//! The *calm run* has no faults, and the tests that fail in it are *set aside*. If its requests can be traced to tests,
+//! the app is a *suite* and gets a planned search. Otherwise it is a *script*, and gets random faults from seeds.
 
 use crate::{
     TestArgs, aimed,
@@ -25,7 +28,8 @@ use sundog_reports::queries::text::counted;
 use sundog_terminal::{invocation::meant, say, tell};
 
 const FAILED_UNDER_CONDITIONS: u8 = 1;
-/// The calm run failed, a run could not take place, or a lead was not settled.
+/// The exit code if the calm run failed, a run could not take place, or a suspected bug was neither confirmed nor
+/// refuted.
 pub(crate) const BROKEN: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
@@ -101,7 +105,8 @@ impl<'a> Session<'a> {
         Ok(trial)
     }
 
-    /// The single run of `--inject` without `--test`. Every request counts, and the exit code judges it.
+    /// Makes the single run of `--inject` without `--test`. Any request can get a fault, and the app's exit code
+    /// decides.
     fn inject(&mut self) -> anyhow::Result<u8> {
         self.args.acceptance.refuse()?;
         ensure!(
@@ -135,10 +140,13 @@ impl<'a> Session<'a> {
         })
     }
 
+    /// Makes the calm run. If the test runner turns out to be unknown and a planned search is to follow, the run is
+    /// repeated with the whole command as one test.
     fn calm_run(&mut self) -> anyhow::Result<Trial> {
         let calm = self.trial("calm", Plan::CALM)?;
-        let is_unknown = calm.results.has_unknown_runner && calm.results.runner.is_none();
-        if !is_unknown || calm.failure.is_some() || self.args.seeds.is_some() || self.profile.is_calm() {
+        let is_runner_unknown = calm.results.has_unknown_runner && calm.results.runner.is_none();
+        let will_plan_search = calm.failure.is_none() && self.args.seeds.is_none() && !self.profile.is_calm();
+        if !is_runner_unknown || !will_plan_search {
             return Ok(calm);
         }
 
@@ -147,17 +155,19 @@ impl<'a> Session<'a> {
         self.trial("calm", Plan::CALM)
     }
 
+    /// Makes the calm run, tries faults if it allows that, prints the conclusion, and returns the exit code.
     fn search(&mut self) -> anyhow::Result<u8> {
         let calm = self.calm_run()?;
         let set_aside = set_aside_lines(&calm);
         let is_calm_broken = calm.failure.is_some();
         // A suite with failing tests is still searched through those that pass.
-        let can_go_on = !set_aside.is_empty() && !calm.has_hung && calm.results.with_status(Status::Passed).count() > 0;
+        let can_search_passing_tests =
+            !set_aside.is_empty() && !calm.has_hung && calm.results.with_status(Status::Passed).count() > 0;
         print_details(&calm, &[warning_lines(&calm), set_aside.clone()].concat());
         self.reporter.record(Run::of("calm", &calm, set_aside))?;
         self.check_names(&calm)?;
 
-        if is_calm_broken && (!can_go_on || self.profile.is_calm()) {
+        if is_calm_broken && (!can_search_passing_tests || self.profile.is_calm()) {
             say("The tests fail without any fault, so no fault was tried.");
             return Ok(BROKEN);
         }
@@ -188,13 +198,10 @@ impl<'a> Session<'a> {
         if self.reporter.report.runs[1..].iter().any(|run| run.failure.is_some()) {
             return Ok(FAILED_UNDER_CONDITIONS);
         }
-        Ok(
-            if is_calm_broken || unsettled_leads.is_some() || coverage_shortfall.is_some() {
-                BROKEN
-            } else {
-                0
-            },
-        )
+        if is_calm_broken || unsettled_leads.is_some() || coverage_shortfall.is_some() {
+            return Ok(BROKEN);
+        }
+        Ok(0)
     }
 
     fn check_names(&self, calm: &Trial) -> anyhow::Result<()> {
@@ -207,6 +214,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
+    /// Runs the seeds, the planned search, or the one experiment that `--inject` and `--test` name.
     fn try_faults(&mut self, mut calm: Trial) -> anyhow::Result<()> {
         ensure!(
             !calm.record.events.is_empty(),
@@ -235,6 +243,7 @@ impl<'a> Session<'a> {
             );
             args.acceptance.refuse()?;
 
+            // The aimed runs follow the default seeds, on one machine only.
             let is_last_shard = args.shard.is_none_or(|shard| shard.index == shard.count);
             let aimed = if args.seeds.is_none() && is_last_shard {
                 aimed::faults(profile, &calm.record)
@@ -242,12 +251,12 @@ impl<'a> Session<'a> {
                 Vec::new()
             };
             let reads_fees = calm.record.reads_fees();
-            let suite = if is_suite { Some(calm) } else { None };
+            let suite_calm_run = if is_suite { Some(calm) } else { None };
             let seeds = Seeds {
                 args,
                 job,
                 reporter,
-                suite,
+                suite_calm_run,
                 reads_fees,
             };
             return seeds.run(profile, &aimed);
@@ -259,6 +268,7 @@ impl<'a> Session<'a> {
             _ => return search.run(job),
         };
 
+        // With both `--inject` and `--test`, those faults are injected into that one test.
         let tests = calm.results.named(name);
         ensure!(
             tests.len() == 1,
@@ -273,32 +283,33 @@ impl<'a> Session<'a> {
         search.repeat(job, &tests[0].id)
     }
 
-    /// Whether the product's requests can be told from the tests'. Says what is not attributed.
+    /// Whether the product's requests can be told from the tests'. Prints a note about requests that cannot be traced,
+    /// and fails if the app is a script but the arguments or failing tests need a suite.
     fn is_suite(&self, calm: &Trial) -> anyhow::Result<bool> {
         for problem in &calm.results.problems {
             tell(format_args!("note: {problem}"));
         }
 
-        let mut attributed = 0;
-        let mut unattributed = 0;
+        let mut from_product = 0;
+        let mut untraced = 0;
         for event in &calm.record.events {
             if event.method.ends_with("Notification") {
                 continue;
             }
             match &event.origin {
-                Some(origin) => attributed += usize::from(origin.product_test().is_some()),
-                None => unattributed += 1,
+                Some(origin) => from_product += usize::from(origin.product_test().is_some()),
+                None => untraced += 1,
             }
         }
 
         // A suite of test code alone is still a suite, so that the search can say that nothing was checked.
-        let is_only_test_code = unattributed == 0 && !calm.results.tests.is_empty() && self.args.seeds.is_none();
-        if attributed > 0 || is_only_test_code {
+        let is_only_test_code = untraced == 0 && !calm.results.tests.is_empty() && self.args.seeds.is_none();
+        if from_product > 0 || is_only_test_code {
             calm.ensure_complete()?;
-            if unattributed > 0 {
+            if untraced > 0 {
                 tell(format_args!(
                     "note: {} came from a client that Sundog cannot see into",
-                    counted(unattributed, "request")
+                    counted(untraced, "request")
                 ));
             }
             return Ok(true);

@@ -1,4 +1,11 @@
 //! One run of the app, with the preload attached, on fresh clusters that follow a plan.
+//!
+//! The *preload* is our code inside the app's test runner, which reports tests and call sites. A *watched* test is one
+//! that the run is made for: the runner enforces its time limit, and stops the app soon after the last watched test has
+//! ended.
+//!
+//! The runner's slots are short, so 150 blocks last only seconds. A blockhash normally gets enough extra blocks to last
+//! a minute. Under the faults that make an app wait for an expiry, it gets only the extra time that the app needs.
 
 use crate::{
     TestArgs, app,
@@ -30,10 +37,12 @@ use sundog_terminal::invocation::meant;
 /// How long a blockhash lasts on the test validator: 150 blocks of 400 ms.
 pub(crate) const BLOCKHASH_TIME: Duration = Duration::from_secs(60);
 const BLOCKHASH_BLOCKS: u32 = 150;
-/// A blockhash of this age may have expired, since a finalized one is already 32 slots old when the app gets it.
-const LATE_SLOTS: u64 = 110;
-/// An app that holds a blockhash for less than this is safe with 150 of the shortest slots.
-const BRIEF_HOLD: Duration = Duration::from_secs(3);
+/// A blockhash that the app fetched this many slots ago may have expired, since a finalized one is already 32 slots old
+/// when the app gets it.
+const OLD_BLOCKHASH_SLOTS: u64 = 110;
+/// An app that sends its transactions within this time of fetching their blockhash is safe with 150 of the shortest
+/// slots.
+const HARMLESS_BLOCKHASH_AGE: Duration = Duration::from_secs(3);
 /// The faults after which an app may wait for a blockhash to expire.
 pub(crate) const AGING_FAULTS: [Kind; 9] = [
     Kind::Drop,
@@ -61,7 +70,7 @@ pub(crate) struct Trial {
     pub warnings: Vec<Warning>,
     /// The end of the app's output.
     pub output: String,
-    /// Including the cluster's start and end.
+    /// The time of the whole run, including the cluster's start and end.
     pub duration: Duration,
     /// The app's own time, without the attempts that had to be repeated.
     pub app_duration: Duration,
@@ -93,7 +102,10 @@ impl Trial {
         for event in &self.record.events {
             let Some(sent) = event.transaction() else { continue };
             let is_first_send = seen.insert(&sent.signature);
-            if is_first_send && !self.record.landed.contains_key(&sent.signature) && event.blockhash_age > LATE_SLOTS {
+            if is_first_send
+                && !self.record.landed.contains_key(&sent.signature)
+                && event.blockhash_age > OLD_BLOCKHASH_SLOTS
+            {
                 return true;
             }
         }
@@ -167,14 +179,18 @@ pub(crate) struct Setup {
     /// The tests that the run is for, and the time limits that replace their own.
     pub watched: Vec<(String, Duration)>,
     pub speed: Speed,
+    /// When the search's time runs out.
     pub deadline: Option<Instant>,
 }
 
 /// Why the runner ended the app.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stop {
+    /// All watched tests have ended.
     Done,
+    /// The app or a watched test exceeded its time limit, or a watched test never started.
     Hung,
+    /// The search's deadline passed.
     OutOfTime,
 }
 
@@ -190,6 +206,7 @@ impl Setup {
         }
     }
 
+    /// The id of a watched test that is still running after its time limit.
     fn overdue(&self, results: &Results) -> Option<&String> {
         let exceeds = |test: &Test, limit: Duration| test.status == Status::Running && test.app_time() > limit;
         let found = self
@@ -199,28 +216,29 @@ impl Setup {
         found.map(|(id, _)| id)
     }
 
+    /// Why the app must be stopped now, if it must. A run without watched tests is left to end by itself.
     fn reason_to_stop(&self, results: &Results, launched: Instant, start_limit: Duration) -> Option<Stop> {
         if self.watched.is_empty() {
             return None;
         }
-        let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
+        let is_past_deadline = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
         let started: Vec<_> = self.watched.iter().filter_map(|(id, _)| results.test(id)).collect();
         let is_running = started.iter().any(|test| test.status == Status::Running);
         let last_change = started.iter().map(|test| test.since).max().unwrap_or(launched);
-        let quiet = last_change.elapsed();
+        let since_last_change = last_change.elapsed();
 
         let have_all_ended = !is_running && started.len() == self.watched.len();
         if have_all_ended {
-            if is_late || quiet > CLEANUP_TIME {
+            if is_past_deadline || since_last_change > CLEANUP_TIME {
                 return Some(Stop::Done);
             }
             return None;
         }
 
-        let is_slow_to_start = !is_running && quiet > start_limit;
+        let is_slow_to_start = !is_running && since_last_change > start_limit;
         if self.overdue(results).is_some() || is_slow_to_start {
             Some(Stop::Hung)
-        } else if is_late {
+        } else if is_past_deadline {
             Some(Stop::OutOfTime)
         } else {
             None
@@ -228,7 +246,7 @@ impl Setup {
     }
 }
 
-/// A job: it makes one run at a time, and keeps what those runs share.
+/// One worker of a search. It makes one run at a time, and keeps what those runs share.
 pub(crate) struct Job<'a> {
     args: &'a TestArgs,
     interrupt: &'a Interrupt,
@@ -236,11 +254,13 @@ pub(crate) struct Job<'a> {
     pub attachment: Attachment,
     /// Whether the whole command counts as one test.
     pub is_one_test: bool,
-    /// Known once a run has told the product's calls apart.
+    /// The lines of the product's own HTTP transport. Set by the first run that reports tests.
     transports: Option<Transports>,
+    /// The project's directory.
     root: PathBuf,
-    /// How long the app held a blockhash in the calm run, unless that was brief.
-    blockhash_held: Duration,
+    /// The time that a blockhash gets on top of its 150 blocks under [`AGING_FAULTS`], because the app is slow to send
+    /// after fetching one.
+    extra_blockhash_time: Duration,
     /// How long a watched test may take to start. Its hooks have no timeouts, and may wait for a test that is skipped.
     start_limit: Option<Duration>,
     /// Dropped after the clusters, whose ledgers it holds.
@@ -261,7 +281,7 @@ impl<'a> Job<'a> {
             is_one_test: args.test == [ONLY_TEST],
             transports: None,
             root,
-            blockhash_held: Duration::ZERO,
+            extra_blockhash_time: Duration::ZERO,
             start_limit: None,
             _scratch: scratch,
         })
@@ -290,15 +310,16 @@ impl<'a> Job<'a> {
 
     /// How long it can take until a fault of this many blocks is over and a blockhash's expiry is finalized.
     pub(crate) fn time_to_expire(&self, blocks: u32) -> Duration {
-        self.blockhash_held + self.clusters.slot_time() * (blocks + 2 * BLOCKHASH_BLOCKS)
+        self.extra_blockhash_time + self.clusters.slot_time() * (blocks + 2 * BLOCKHASH_BLOCKS)
     }
 
-    /// An app that waits for an expiry would take a minute in each run, so such faults age blockhashes faster.
+    /// How long a blockhash must last under a plan. An app that waits for an expiry would take a minute in each run, so
+    /// the faults that cause such a wait get a shorter lifetime.
     fn lifetime(&self, plan: &Plan) -> Lifetime {
-        if plan.kinds().iter().any(|kind| AGING_FAULTS.contains(kind)) {
+        if has_aging_fault(plan) {
             Lifetime {
                 blocks: BLOCKHASH_BLOCKS.into(),
-                time: self.blockhash_held,
+                time: self.extra_blockhash_time,
             }
         } else {
             Lifetime {
@@ -326,17 +347,18 @@ impl<'a> Job<'a> {
         } else {
             self.clusters.slot_time()
         };
-        let missing = mainnet_blockhash_time()?.saturating_sub(slot_time * BLOCKHASH_BLOCKS);
-        let is_shortened = self.lifetime(&setup.plan).blocks > 0 && !setup.plan.needs_mainnet_pace();
-        if !is_shortened || missing <= self.blockhash_held || !trial.has_lost_a_late_send() {
+        let shortfall = mainnet_blockhash_time()?.saturating_sub(slot_time * BLOCKHASH_BLOCKS);
+        let was_shorter_than_mainnet =
+            has_aging_fault(&setup.plan) && !setup.plan.needs_mainnet_pace() && self.extra_blockhash_time < shortfall;
+        if !was_shorter_than_mainnet || !trial.has_lost_a_late_send() {
             return Ok(trial);
         }
 
-        self.blockhash_held = missing;
+        self.extra_blockhash_time = shortfall;
         let watched = setup
             .watched
             .iter()
-            .map(|(id, limit)| (id.clone(), *limit + missing))
+            .map(|(id, limit)| (id.clone(), *limit + shortfall))
             .collect();
         self.run_once(&Setup {
             plan: setup.plan.clone(),
@@ -399,7 +421,7 @@ impl<'a> Job<'a> {
                     stop = Some(Stop::Hung);
                 }
                 overdue = setup.overdue(&results).cloned();
-                // An interrupted runner marks its open tests as failed, which would hide a hang.
+                // A test runner that we interrupted marks its open tests as failed, which would hide a hang.
                 if stop.is_none() {
                     results.read(&events)?;
                     if self.is_one_test {
@@ -409,9 +431,10 @@ impl<'a> Job<'a> {
                 Ok(ending)
             })?;
 
+        // Later runs use what this one has shown about the app.
         self.start_limit.get_or_insert(2 * started.elapsed() + START_MARGIN);
-        if setup.plan.kinds().is_empty() && hosted.record.blockhash_held > BRIEF_HOLD {
-            self.blockhash_held = self.blockhash_held.max(hosted.record.blockhash_held);
+        if setup.plan.kinds().is_empty() && hosted.record.blockhash_held > HARMLESS_BLOCKHASH_AGE {
+            self.extra_blockhash_time = self.extra_blockhash_time.max(hosted.record.blockhash_held);
         }
         if !results.tests.is_empty() {
             mentions::attribute_subscriptions(&mut hosted.record.events);
@@ -438,6 +461,10 @@ impl<'a> Job<'a> {
             is_cut_short: stop == Some(Stop::OutOfTime),
         })
     }
+}
+
+fn has_aging_fault(plan: &Plan) -> bool {
+    plan.kinds().iter().any(|kind| AGING_FAULTS.contains(kind))
 }
 
 #[cfg(test)]

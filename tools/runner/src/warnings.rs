@@ -61,17 +61,35 @@ pub(crate) fn short(text: &str) -> String {
     format!("{}…", text.chars().take(8).collect::<String>())
 }
 
+/// A response or notification that showed the app a transaction or an account as of some slot.
+#[derive(Clone, Copy)]
+struct Observation<'a> {
+    event: &'a Event,
+    slot: u64,
+    commitment: Commitment,
+}
+
+/// The time in which the app had no subscription to an account, after a fault had dropped it.
+struct Gap {
+    dropped: Stamp,
+    /// `None` if the app never subscribed again.
+    resubscribed: Option<Stamp>,
+}
+
 /// Everything about one of the app's transactions.
 struct History<'a> {
+    /// Its position among the app's transactions, from 1.
     number: usize,
     transaction: &'a Transaction,
     first_send: &'a Event,
     landing: Option<Landing>,
     /// When the app became unsure of the outcome: at its first status request, or at a send without acknowledgment.
-    doubted: Option<Stamp>,
-    /// The event, slot and commitment of each time that the app learned of it.
-    sightings: Vec<(&'a Event, u64, Commitment)>,
+    in_doubt_since: Option<Stamp>,
+    /// Each time that the app learned that it is in a block.
+    sightings: Vec<Observation<'a>>,
+    /// Each `getTransaction` that returned null for it, with the commitment that was asked for.
     not_found: Vec<(&'a Event, Commitment)>,
+    /// When the app last asked about it or was notified of it. The default stamp if that never happened.
     last_asked: Stamp,
 }
 
@@ -84,27 +102,28 @@ impl History<'_> {
         self.first_send.origin.as_ref()?.test.as_deref()
     }
 
-    /// Whether the app knew by then that it had reached a commitment.
+    /// Whether the app knew, by the time `by`, that the transaction had reached this commitment level.
     fn was_known(&self, by: Stamp, level: Commitment) -> bool {
         self.sightings
             .iter()
-            .any(|(event, _, commitment)| event.ended.micros <= by.micros && *commitment >= level)
+            .any(|sighting| sighting.event.ended.micros <= by.micros && sighting.commitment >= level)
     }
 }
 
 /// Everything about one address.
 #[derive(Default)]
 struct Account<'a> {
-    reads: Vec<(&'a Event, u64, Commitment)>,
-    notified: Vec<u64>,
+    reads: Vec<Observation<'a>>,
+    notified_slots: Vec<u64>,
     /// The last read or notification.
-    last_seen: Option<(&'a Event, u64, Commitment)>,
-    /// From each dropped subscription to the next subscription, if there was one.
-    gaps: Vec<(Stamp, Option<Stamp>)>,
+    last_seen: Option<Observation<'a>>,
+    gaps: Vec<Gap>,
 }
 
+/// A run's record, indexed by transaction and by account.
 struct Analysis<'a> {
     record: &'a Record,
+    /// Whether the run had no fault.
     is_calm: bool,
     /// In the order of their first sends.
     histories: Vec<History<'a>>,
@@ -150,15 +169,15 @@ pub(crate) fn wasted_tip(record: &Record, tip: &Event) -> Option<String> {
 
     // The transactions of one bundle are events with the same start time.
     let start = record.events.partition_point(|event| event.began < tip.began);
-    let mut request = record.events[start..]
+    let mut bundle = record.events[start..]
         .iter()
         .take_while(|event| event.began == tip.began)
         .peekable();
     // Without this fault, the same tip may have paid for another bundle.
-    if request.peek()?.fault.as_ref()?.kind != Kind::Unbundled {
+    if bundle.peek()?.fault.as_ref()?.kind != Kind::Unbundled {
         return None;
     }
-    let missing = request.find(|event| event.is_bundled_with(tip) && landing_of(event) != Some(landing))?;
+    let missing = bundle.find(|event| event.is_bundled_with(tip) && landing_of(event) != Some(landing))?;
 
     let tip = short(&tip.transaction()?.signature);
     let missing = short(&missing.transaction()?.signature);
@@ -187,7 +206,7 @@ impl<'a> Analysis<'a> {
                     transaction,
                     first_send: event,
                     landing: record.landed.get(&transaction.signature).copied(),
-                    doubted: None,
+                    in_doubt_since: None,
                     sightings: Vec::new(),
                     not_found: Vec::new(),
                     last_asked: Stamp::default(),
@@ -213,24 +232,30 @@ impl<'a> Analysis<'a> {
             let history = &mut analysis.histories[*position];
             match fact {
                 Fact::Sent { is_acknowledged, .. } => {
-                    // A resend that gets through settles the doubt of an app that has not asked.
-                    if history.last_asked == Stamp::default() {
-                        history.doubted = if *is_acknowledged { None } else { Some(event.ended) };
+                    // Until the app asks for the status, only its latest send decides whether it is in doubt.
+                    let has_asked = history.last_asked != Stamp::default();
+                    if !has_asked {
+                        history.in_doubt_since = if *is_acknowledged { None } else { Some(event.ended) };
                     }
                     continue;
                 }
-                Fact::SawLanded { slot, commitment, .. } => history.sightings.push((event, *slot, *commitment)),
+                Fact::SawLanded { slot, commitment, .. } => history.sightings.push(Observation {
+                    event,
+                    slot: *slot,
+                    commitment: *commitment,
+                }),
                 Fact::NotFound { commitment, .. } => history.not_found.push((event, *commitment)),
                 _ => {}
             }
-            history.doubted.get_or_insert(event.ended);
+            history.in_doubt_since.get_or_insert(event.ended);
             history.last_asked = event.began;
         }
         analysis.share_within_bundles();
         analysis
     }
 
-    /// An app may confirm a bundle by any one of its signatures.
+    /// Counts a sighting of one transaction of a bundle for the others too, because an app may confirm a bundle by any
+    /// one of its signatures.
     fn share_within_bundles(&mut self) {
         let landed_together = |first: &History<'_>, second: &History<'_>| {
             first.first_send.is_bundled_with(second.first_send) && first.landing == second.landing
@@ -255,8 +280,13 @@ impl<'a> Analysis<'a> {
                 commitment,
             } => {
                 let account = self.accounts.entry(address).or_default();
-                account.reads.push((event, *slot, *commitment));
-                account.last_seen = Some((event, *slot, *commitment));
+                let read = Observation {
+                    event,
+                    slot: *slot,
+                    commitment: *commitment,
+                };
+                account.reads.push(read);
+                account.last_seen = Some(read);
             }
             Fact::Notified {
                 address,
@@ -264,13 +294,20 @@ impl<'a> Analysis<'a> {
                 commitment,
             } => {
                 let account = self.accounts.entry(address).or_default();
-                account.notified.push(*slot);
-                account.last_seen = Some((event, *slot, *commitment));
+                account.notified_slots.push(*slot);
+                account.last_seen = Some(Observation {
+                    event,
+                    slot: *slot,
+                    commitment: *commitment,
+                });
             }
-            Fact::Unsubscribed { address } => self.accounts.entry(address).or_default().gaps.push((event.began, None)),
+            Fact::Unsubscribed { address } => self.accounts.entry(address).or_default().gaps.push(Gap {
+                dropped: event.began,
+                resubscribed: None,
+            }),
             Fact::Subscribed { address } => {
-                for (_, end) in &mut self.accounts.entry(address).or_default().gaps {
-                    end.get_or_insert(event.began);
+                for gap in &mut self.accounts.entry(address).or_default().gaps {
+                    gap.resubscribed.get_or_insert(event.began);
                 }
             }
             _ => {}
@@ -283,9 +320,10 @@ impl<'a> Analysis<'a> {
         history.transaction.writes.iter().filter_map(known).collect()
     }
 
+    /// Warns if the app signed the same instructions again while `first` was in doubt, and both transactions succeeded.
     fn landed_twice(&self, first: &History<'a>) -> Option<Warning> {
         let landing = first.landing.filter(|landing| landing.succeeded)?;
-        let doubted = first.doubted?;
+        let in_doubt_since = first.in_doubt_since?;
 
         // Without a fault, an app that follows an accepted transaction to its end has not given up on it.
         let is_accepted = matches!(
@@ -303,12 +341,13 @@ impl<'a> Analysis<'a> {
         // Numbers count from 1, so this starts at the next transaction.
         for second in &self.histories[first.number..] {
             let sent = second.first_send.began;
+            // Once the app knows the outcome, a further transaction is deliberate.
             if first.was_known(sent, Commitment::Processed) || self.saw_nonce_advance(first, sent) {
                 return None;
             }
             let is_retry = second.transaction.intent == first.transaction.intent
                 && second.test() == first.test()
-                && doubted.micros <= sent.micros;
+                && in_doubt_since.micros <= sent.micros;
             if is_retry
                 && let Some(again) = second.landing
                 && again.succeeded
@@ -337,12 +376,13 @@ impl<'a> Analysis<'a> {
             .written(history)
             .into_iter()
             .flat_map(|(_, account)| &account.reads);
-        reads.any(|(read, slot, _)| *slot >= landing.slot && read.ended.micros <= by.micros)
+        reads.any(|read| read.slot >= landing.slot && read.event.ended.micros <= by.micros)
     }
 
+    /// Warns if the app was in doubt about a transaction that landed, and never learned of that.
     fn gave_up(&self, history: &History<'a>) -> Option<Warning> {
         let is_unknown = history.sightings.is_empty() && !self.saw_nonce_advance(history, self.record.ended);
-        if history.doubted.is_none() || !is_unknown {
+        if history.in_doubt_since.is_none() || !is_unknown {
             return None;
         }
 
@@ -355,23 +395,32 @@ impl<'a> Analysis<'a> {
         Some(Warning::new(Mistake::GaveUp, detail, history.first_send.began))
     }
 
+    /// Warns if the app knew that a transaction was confirmed, and then read one of its accounts as of an earlier slot.
     fn stale_read(&self, history: &History<'a>) -> Option<Warning> {
-        let landed = history.landing?.slot;
+        let landed_slot = history.landing?.slot;
         for (address, account) in self.written(history) {
-            for (index, (event, slot, commitment)) in account.reads.iter().enumerate() {
-                if *slot >= landed || !history.was_known(event.began, Commitment::Confirmed.max(*commitment)) {
+            for (index, read) in account.reads.iter().enumerate() {
+                let Observation {
+                    event,
+                    slot,
+                    commitment,
+                } = *read;
+                if slot >= landed_slot || !history.was_known(event.began, Commitment::Confirmed.max(commitment)) {
                     continue;
                 }
+
                 // A fresh read makes up for it, unless the app has acted on the stale one by then.
                 let next_send = self
                     .histories
                     .iter()
                     .map(|next| next.first_send.began)
                     .find(|sent| *sent > event.began);
-                let mut later = account.reads[index..].iter();
-                if !later.any(|(read, slot, _)| *slot >= landed && next_send.is_none_or(|sent| read.began < sent)) {
+                let was_corrected = account.reads[index..]
+                    .iter()
+                    .any(|later| later.slot >= landed_slot && next_send.is_none_or(|sent| later.event.began < sent));
+                if !was_corrected {
                     let detail = format!(
-                        "{} returned {} as of slot {slot}, but {} had written it in slot {landed}",
+                        "{} returned {} as of slot {slot}, but {} had written it in slot {landed_slot}",
                         event.method,
                         short(address),
                         history.name()
@@ -383,6 +432,7 @@ impl<'a> Analysis<'a> {
         None
     }
 
+    /// Warns if the app last saw a transaction, or an account that it writes, in a block that was abandoned.
     fn rolled_back(&self, history: &History<'a>) -> Option<Warning> {
         let is_abandoned = |slot: &u64| self.record.abandoned.contains(slot);
         let fate = match history.landing {
@@ -390,7 +440,11 @@ impl<'a> Analysis<'a> {
             None => "it did not land again".to_owned(),
         };
 
-        if let Some((event, slot, Commitment::Processed)) = history.sightings.last()
+        if let Some(Observation {
+            event,
+            slot,
+            commitment: Commitment::Processed,
+        }) = history.sightings.last()
             && is_abandoned(slot)
             && event.began >= history.last_asked
         {
@@ -402,7 +456,11 @@ impl<'a> Analysis<'a> {
         }
 
         for (address, account) in self.written(history) {
-            if let Some((event, slot, Commitment::Processed)) = &account.last_seen
+            if let Some(Observation {
+                event,
+                slot,
+                commitment: Commitment::Processed,
+            }) = &account.last_seen
                 && is_abandoned(slot)
                 && event.began > history.first_send.began
                 && history.landing.is_none_or(|landing| landing.slot > *slot)
@@ -418,24 +476,28 @@ impl<'a> Analysis<'a> {
         None
     }
 
+    /// Warns if a transaction changed an account while the app's subscription to it was down, and the app never caught
+    /// up.
     fn missed_notification(&self, history: &History<'a>) -> Option<Warning> {
-        let landed = history.landing?.slot;
-        // Apps confirm their own transactions by status, which tells their listeners nothing.
+        let landed_slot = history.landing?.slot;
+        // Only an account's history counts as catching up. Apps confirm their own transactions by status, which tells
+        // their listeners nothing.
         let was_listed = history
             .sightings
             .iter()
-            .any(|(event, ..)| event.method == "getSignaturesForAddress");
+            .any(|sighting| sighting.event.method == "getSignaturesForAddress");
         for (address, account) in self.written(history) {
-            let is_in_gap = |(from, to): &&(Stamp, Option<Stamp>)| {
-                (from.slot..=to.unwrap_or(self.record.ended).slot).contains(&landed)
+            let covers_landing = |gap: &&Gap| {
+                let end = gap.resubscribed.unwrap_or(self.record.ended);
+                (gap.dropped.slot..=end.slot).contains(&landed_slot)
             };
-            let Some((dropped, _)) = account.gaps.iter().find(is_in_gap) else {
+            let Some(Gap { dropped, .. }) = account.gaps.iter().find(covers_landing) else {
                 continue;
             };
-            let caught_up = was_listed || account.reads.iter().any(|(_, slot, _)| *slot >= landed);
-            if !caught_up && !account.notified.contains(&landed) {
+            let caught_up = was_listed || account.reads.iter().any(|read| read.slot >= landed_slot);
+            if !caught_up && !account.notified_slots.contains(&landed_slot) {
                 let detail = format!(
-                    "{} changed {} in slot {landed} while the WebSocket was down, and the app never caught up",
+                    "{} changed {} in slot {landed_slot} while the WebSocket was down, and the app never caught up",
                     history.name(),
                     short(address)
                 );
@@ -458,7 +520,7 @@ fn stale_lookup(history: &History<'_>) -> Option<Warning> {
     let was_repeated = history
         .sightings
         .iter()
-        .any(|(later, ..)| later.began > event.began && later.method == event.method);
+        .any(|later| later.event.began > event.began && later.event.method == event.method);
     if was_repeated || !history.was_known(event.began, *commitment) {
         return None;
     }

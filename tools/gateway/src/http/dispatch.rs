@@ -1,4 +1,7 @@
 //! Decides how a JSON-RPC request is served: as test code, as a cheat or airdrop, or as the product's with a fault.
+//!
+//! The *product* is the code that the tests call. A request's *position*, such as "the second `getBalance` after the
+//! third transaction", is how a plan names it.
 
 use super::{
     injection::{self, Injection},
@@ -52,7 +55,7 @@ impl ParsedRequest {
         let origin = self.relay.exchange.origin.as_deref();
         let is_test_code = self.shared.plan.scope.is_test_code(origin);
 
-        // A lagging node may hide the product's writes from it, but not what the test has set up.
+        // A lagging node may hide the product's own writes, but not what the test has set up.
         if !is_test_code && !self.shared.plan.for_origin(origin).lags().is_empty() {
             self.shared
                 .blocking(|shared| shared.setup.await_pending(&shared.pool, &shared.clock))
@@ -137,6 +140,7 @@ impl ParsedRequest {
             self.await_chain_faults(call).await;
         }
 
+        // QuickNode's fee estimate must sample our competing bids, or it would not show the congestion.
         if self.calls.iter().any(|call| call.method == QUICKNODE_FEES)
             && let Some(request) = self.shared.market.redirect_queries(&self.relay.exchange.request)
         {
@@ -169,6 +173,7 @@ impl ParsedRequest {
         Some(fault)
     }
 
+    /// Describes the request to the selector, so that it gets only a fault that can affect it.
     async fn target(&self, call: &Call) -> Target {
         let mut target = Target {
             has_socket: self.shared.sockets.has_exposed(),

@@ -1,4 +1,7 @@
 //! Injects a fault into one of the product's calls.
+//!
+//! A *diversion* tells the primary node to lose or delay the copies of a transaction that it forwards to leaders. The
+//! clock is *released* once the app has ended.
 
 use super::{provider, relay::Relay};
 use crate::{
@@ -71,7 +74,8 @@ impl<'a> Injection<'a> {
         injection.deliver().await
     }
 
-    /// `None` if the fault cannot happen now, in which case the request has had no effect yet.
+    /// Carries out a fault, and returns the app's response. `None` if the fault cannot happen now, in which case the
+    /// request has had no effect yet.
     async fn inject(&mut self, fault: &Fault) -> Option<Response> {
         let Fault { kind, length, .. } = *fault;
         match kind {
@@ -102,7 +106,8 @@ impl<'a> Injection<'a> {
                 Some(response)
             }
 
-            // These give the transaction to a node, and Sundog's leaders would execute it despite its table.
+            // These faults hand the transaction to a node, whose leaders would execute it although its table is not
+            // rooted. So they cannot happen while that table blocks it.
             Kind::Stale | Kind::Drop | Kind::Delay | Kind::Fork | Kind::FrontRun | Kind::FailOnChain
                 if self.blocking_table.is_some() =>
             {
@@ -150,7 +155,8 @@ impl<'a> Injection<'a> {
         response
     }
 
-    /// Lets the call take effect on the primary node.
+    /// Lets the call take effect on the primary node. A transaction with an unrooted table is only acknowledged for
+    /// now, and retried later.
     async fn deliver(&mut self) -> Response {
         if self.relay.is_batch() && self.relay.needs_rooted_tables() {
             return serve_batch(self.relay, None).await;
@@ -177,7 +183,8 @@ impl<'a> Injection<'a> {
         response
     }
 
-    /// Delays the copies of a send or a resend for as long as its transaction is held back. Returns its signature.
+    /// If the call sends the transaction that the [`crate::holdback::Holdback`] holds, delays its copies until the hold
+    /// ends, and returns its signature.
     async fn hold_back(&mut self) -> Option<String> {
         let shared = Arc::clone(&self.shared);
         let signature = shared.holdback.held_in(self.call, &shared.clock)?;
@@ -200,6 +207,7 @@ impl<'a> Injection<'a> {
         reply["result"] == signature || self.call.bundle_id().is_some_and(|id| reply["result"] == id)
     }
 
+    /// Serves the call from the node that is this many slots behind.
     async fn read_stale(&mut self, slots: u32) -> Option<Response> {
         let shared = &self.shared;
         let node = shared.pool.lagging_by(slots)?;
@@ -363,6 +371,7 @@ pub(super) fn serve_batch(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFut
     })
 }
 
+/// Sends the primary node one step of a transaction's diversion. `None` if that fails.
 async fn order_diversion(shared: &Arc<Shared>, signature: &str, step: DiversionStep) -> Option<()> {
     let signature = signature.to_owned();
     shared

@@ -108,7 +108,7 @@ impl Relay {
         self.shared.root_bank.is_enforced() && self.shared.plan.scope.covers(self.exchange.origin.as_deref())
     }
 
-    /// A table that a send needs and that is not rooted yet.
+    /// The address of a lookup table that a send needs and that is not rooted yet.
     pub(crate) async fn unrooted_table(&self, call: &Call) -> Option<String> {
         let message = call.decode()?.message;
         if message.address_table_lookups().is_none_or(<[_]>::is_empty) {

@@ -41,7 +41,7 @@ impl EventStore {
         if is_thinning && event.fault.is_none() {
             event
                 .facts
-                .retain(|fact| self.key(fact).is_some_and(|key| !self.seen.contains(&key)));
+                .retain(|fact| self.fact_key(fact).is_some_and(|key| !self.seen.contains(&key)));
             event.facts.shrink_to_fit();
             if event.facts.is_empty() && self.seen.contains(&request_key(&event)) {
                 return None;
@@ -65,6 +65,7 @@ impl EventStore {
         self.events.last()
     }
 
+    /// Updates what counts as already seen, for an event that is kept.
     fn index(&mut self, event: &Event) {
         if event.fault.is_some() {
             // The app's retry must be kept, or it would seem to have given up.
@@ -79,19 +80,20 @@ impl EventStore {
             }
         }
 
+        // After a subscription begins or ends, a read that repeats an earlier one may be the app catching up.
         let changes_subscription = |fact| matches!(fact, &Fact::Subscribed { .. } | &Fact::Unsubscribed { .. });
         if event.facts.iter().any(changes_subscription) {
             self.seen.clear();
         } else if event.fault.is_none() {
             self.seen.insert(request_key(event));
             for fact in &event.facts {
-                self.seen.extend(self.key(fact));
+                self.seen.extend(self.fact_key(fact));
             }
         }
     }
 
     /// A hash that is equal for equivalent facts. `None` if the fact is about something that the app did not change.
-    fn key(&self, fact: &Fact) -> Option<u64> {
+    fn fact_key(&self, fact: &Fact) -> Option<u64> {
         let kind = std::mem::discriminant(fact);
         let (subject, slot, commitment) = match fact {
             Fact::Sent {
@@ -130,6 +132,7 @@ impl EventStore {
     }
 }
 
+/// A hash that is equal for requests of the same method from the same test and call site.
 fn request_key(event: &Event) -> u64 {
     let origin = event.origin.as_deref();
     let call_site = origin.map(|origin| (&origin.test, &origin.site, &origin.entry));

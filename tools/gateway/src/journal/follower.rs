@@ -21,9 +21,11 @@ const SETTLE_BLOCKS: u64 = 20;
 const SETTLE_WAIT: Duration = Duration::from_secs(20);
 /// A transaction that was sent this many blocks ago is not waited for.
 const IN_FLIGHT_BLOCKS: u32 = 400;
+/// How many slots one `getBlocks` call covers on each side of an unconfirmed slot.
 const SLOTS_PER_CALL: u64 = 1_000;
 
-/// Its collections have an entry for each kept event at most, so the record's budget bounds them.
+/// Polls the chain for the app's transactions and for the slots that it saw. Each collection has at most one entry for
+/// each kept event, so the record's budget bounds them.
 pub(super) struct Follower {
     pool: Arc<Pool>,
     clock: Arc<Clock>,
@@ -50,6 +52,7 @@ impl Follower {
         }
     }
 
+    /// Starts to follow the transaction that an event sends, and the slots that it shows at `processed`.
     pub(crate) fn watch(&mut self, event: &Event) {
         for fact in &event.facts {
             match fact {
@@ -98,12 +101,12 @@ impl Follower {
     pub(crate) fn settle(&mut self) {
         let height = self.clock.height() + SETTLE_BLOCKS;
         let deadline = Instant::now() + SETTLE_WAIT;
-        let mut is_read = self.poll().is_some();
-        while is_read && self.has_in_flight() && self.clock.height() < height && Instant::now() < deadline {
+        let mut has_responded = self.poll().is_some();
+        while has_responded && self.has_in_flight() && self.clock.height() < height && Instant::now() < deadline {
             std::thread::sleep(2 * POLL_INTERVAL);
-            is_read = self.poll().is_some();
+            has_responded = self.poll().is_some();
         }
-        self.has_gap |= !is_read;
+        self.has_gap |= !has_responded;
 
         // Afterwards, these slots would be missing although no fork abandoned them.
         self.unconfirmed.clear();
@@ -130,7 +133,8 @@ impl Follower {
         Some(())
     }
 
-    /// A slot was abandoned if it is missing between two confirmed blocks. One before all blocks was only purged.
+    /// Decides the fate of unconfirmed slots. A slot was abandoned if it is missing between two confirmed blocks. A
+    /// slot before the first listed block may only have been purged.
     fn look_up_forks(&mut self) -> Option<()> {
         let client = self.pool.client(self.pool.primary);
         let mut from = 0;

@@ -14,31 +14,31 @@ impl Record {
         let landing = self.landing_of(event);
 
         match fault.kind {
-            // It got an error, or nothing.
+            // The app got an error, or nothing.
             Kind::RateLimit | Kind::Quota | Kind::BadGateway | Kind::Hang => got_error,
-            // It got an error, although its transaction landed.
+            // The app got an error, although its transaction landed.
             Kind::LostResponse | Kind::GatewayTimeout => got_error && landing.is_some(),
-            // It waited while the chain went on, or gave up.
+            // The app waited while the chain went on, or gave up.
             Kind::Slow => got_error || event.ended.slot > event.began.slot,
             // The lagging node responded. Only the planner knows whether the lag was meant to hide a write.
             Kind::Stale => !event.is_unanswered,
 
             // Only another send could land its transaction.
             Kind::Drop | Kind::LostAuction | Kind::Fork => landing.is_none() || self.was_resent(event),
-            // Its transaction was missing for much of the fault's length, unless it sent that again.
+            // The app's transaction was missing for much of the fault's length, unless the app sent it again.
             Kind::Delay | Kind::Unbundled => {
                 let due = event.began.slot + u64::from(fault.length / 2);
                 landing.is_none_or(|landing| landing.slot >= due) || self.was_resent(event)
             }
-            // Its transaction is in a block, with an error.
+            // The app's transaction is in a block, with an error.
             Kind::FailOnChain => landing.is_some_and(|landing| !landing.succeeded),
 
-            // It was still waiting for its transaction when the WebSocket had stopped delivering.
+            // The app was still waiting for its transaction when the WebSocket had stopped delivering.
             Kind::Silence | Kind::Disconnect if event.method == SIGNATURE_SUBSCRIBE => self.needed_notification(event),
             // The chain went on while its stream delivered nothing.
             Kind::Silence | Kind::Disconnect | Kind::StreamDrop => self.ended.slot > event.began.slot,
 
-            // The history that it got lists somebody else's transaction.
+            // The history that the app got lists somebody else's transaction.
             Kind::Strangers if event.method == HISTORY => event.facts.iter().any(
                 |fact| matches!(fact, Fact::SawLanded { signature, .. } if self.sends_of(signature).next().is_none()),
             ),
@@ -80,7 +80,7 @@ impl Record {
                 _ => {}
             }
         }
-        // Only the transactions that passed through the gateway are followed.
+        // We follow only transactions that passed through the gateway, and assume that any other one landed.
         self.landed.contains_key(wanted) || self.sends_of(wanted).next().is_none()
     }
 }

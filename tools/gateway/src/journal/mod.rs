@@ -181,7 +181,7 @@ impl Record {
         };
         self.is_complete &= later.is_complete && !store.has_overflowed;
         self.blockhash_held = self.blockhash_held.max(later.blockhash_held);
-        // The two chains use the same slot numbers.
+        // The two chains use the same slot numbers, so a number no longer identifies an abandoned block.
         self.abandoned.clear();
     }
 
@@ -303,10 +303,24 @@ impl Outcome {
 
 /// What passed through the gateway.
 pub(crate) enum Traffic {
+    /// A finished HTTP request.
     Http(Box<Exchange>),
-    FromApp { socket: u64, request: Box<Exchange> },
-    FromNode { socket: u64, at: Stamp, text: Bytes },
-    Dropped { socket: u64, at: Stamp },
+    /// A message from the app on the WebSocket with this number.
+    FromApp {
+        socket: u64,
+        request: Box<Exchange>,
+    },
+    /// A reply or notification on a WebSocket.
+    FromNode {
+        socket: u64,
+        at: Stamp,
+        text: Bytes,
+    },
+    /// A fault closed a WebSocket.
+    Dropped {
+        socket: u64,
+        at: Stamp,
+    },
     Grpc(Box<Event>),
 }
 
@@ -330,7 +344,7 @@ pub enum Output {
 pub(crate) struct Journal(mpsc::Sender<Work>);
 
 impl Journal {
-    /// Needs the context of a runtime.
+    /// Starts the journal's thread. The caller must be inside a Tokio runtime.
     pub(crate) fn start(output: Output, pool: Arc<Pool>, clock: Arc<Clock>) -> std::io::Result<Self> {
         let (sender, queue) = mpsc::channel(QUEUE_MAX);
         std::thread::Builder::new()
@@ -361,7 +375,7 @@ impl Journal {
         let _ = is_done.await;
     }
 
-    /// Ends the journal. This blocks.
+    /// Ends the journal, and blocks until its record is finished.
     pub(crate) fn conclude(&self, ended: Stamp) -> Record {
         let (reply, received) = oneshot::channel();
         let _ = self.0.blocking_send(Work::End(reply));
@@ -372,6 +386,7 @@ impl Journal {
     }
 }
 
+/// The journal's thread for [`Output::Lines`].
 fn list_faults(mut queue: mpsc::Receiver<Work>, lines: &std::sync::mpsc::SyncSender<String>) {
     let mut parser = Parser::default();
     while let Some(work) = queue.blocking_recv() {
@@ -382,6 +397,7 @@ fn list_faults(mut queue: mpsc::Receiver<Work>, lines: &std::sync::mpsc::SyncSen
     }
 }
 
+/// The journal's thread for [`Output::Record`].
 fn record(mut queue: mpsc::Receiver<Work>, pool: &Arc<Pool>, clock: Arc<Clock>) {
     let mut parser = Parser::default();
     let mut store = EventStore::default();

@@ -49,7 +49,7 @@ impl Blockhashes {
         }
     }
 
-    /// Returns the blockhash's age in slots.
+    /// Notes a send with this blockhash, and returns how many slots ago the app fetched it, or 0 if that is unknown.
     fn note_use(&mut self, blockhash: &str, at: Stamp, is_refused: bool) -> u64 {
         let Some((_, fetched)) = self.fetched.iter().find(|(known, _)| known == blockhash) else {
             return 0;
@@ -77,14 +77,15 @@ impl Parser {
     pub(crate) fn read(&mut self, traffic: Traffic) -> Vec<Event> {
         match traffic {
             Traffic::Http(exchange) => http_events(*exchange, &mut self.blockhashes, &mut self.bundles),
-            Traffic::FromApp { socket, request } => self.request(socket, *request).into_iter().collect(),
-            Traffic::FromNode { socket, at, text } => self.message(socket, at, &text).into_iter().collect(),
+            Traffic::FromApp { socket, request } => self.app_message(socket, *request).into_iter().collect(),
+            Traffic::FromNode { socket, at, text } => self.node_message(socket, at, &text).into_iter().collect(),
             Traffic::Dropped { socket, at } => vec![self.dropped(socket, at)],
             Traffic::Grpc(event) => vec![*event],
         }
     }
 
-    fn request(&mut self, socket: u64, exchange: Exchange) -> Option<Event> {
+    /// The event for a subscription. Other WebSocket calls have none.
+    fn app_message(&mut self, socket: u64, exchange: Exchange) -> Option<Event> {
         let Exchange {
             began: at,
             request,
@@ -125,7 +126,8 @@ impl Parser {
         Some(event)
     }
 
-    fn message(&mut self, socket: u64, at: Stamp, text: &[u8]) -> Option<Event> {
+    /// The event for a notification. A reply to a subscribe call has none, but tells us the subscription's id.
+    fn node_message(&mut self, socket: u64, at: Stamp, text: &[u8]) -> Option<Event> {
         let message: NodeMessage = serde_json::from_slice(text).ok()?;
         let Some(Notification { subscription, result }) = &message.params else {
             let call = self.requested.remove(&(socket, shorten(&message.id.to_string())))?;
@@ -167,6 +169,7 @@ impl Parser {
         Some(event)
     }
 
+    /// The event for a WebSocket that a fault closed, with the account and logs subscriptions that the app lost.
     fn dropped(&mut self, socket: u64, at: Stamp) -> Event {
         let mut facts = Vec::new();
         for (_, call) in self.subscriptions.range((socket, 0)..=(socket, u64::MAX)) {
@@ -319,7 +322,7 @@ fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
         .into_iter()
         .filter(|subject| subject.len() <= TEXT_CHARS_MAX)
         .map(str::to_owned);
-    let told = |signature: String, status: &Value| match status["slot"].as_u64() {
+    let status_fact = |signature: String, status: &Value| match status["slot"].as_u64() {
         Some(slot) => {
             let commitment = Commitment::parse(&status["confirmationStatus"]).unwrap_or(commitment);
             Fact::SawLanded {
@@ -335,17 +338,17 @@ fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
     match call.method.as_str() {
         "getSignatureStatuses" => {
             for (index, signature) in subjects.enumerate() {
-                facts.push(told(signature, &result["value"][index]));
+                facts.push(status_fact(signature, &result["value"][index]));
             }
         }
         "getTransaction" if reply.get("result").is_some_and(Value::is_null) => {
             facts.extend(subjects.map(|signature| Fact::NotFound { signature, commitment }));
         }
-        "getTransaction" => facts.extend(subjects.map(|signature| told(signature, result))),
+        "getTransaction" => facts.extend(subjects.map(|signature| status_fact(signature, result))),
         "getSignaturesForAddress" => {
             for entry in result.as_array().into_iter().flatten() {
                 if let Some(signature) = entry["signature"].as_str() {
-                    facts.push(told(signature.to_owned(), entry));
+                    facts.push(status_fact(signature.to_owned(), entry));
                 }
             }
         }

@@ -1,7 +1,7 @@
 //! The `congestion` fault: competing transactions that fill each block's compute limit for an app's accounts.
 //!
-//! One bid fills a block. It claims thousands of precompile signatures, for which it pays and is charged compute units,
-//! and then fails at once. So the account is congested, and the machine is not.
+//! One of these transactions, a *bid*, fills a block. It claims thousands of precompile signatures, for which it pays
+//! and is charged compute units, and then fails at once. So the account is congested, and the machine is not.
 
 use super::{
     fund, latest_blockhash,
@@ -34,6 +34,8 @@ const START_WAIT_BLOCKS: u32 = 40;
 const HISTORY_WAIT: Duration = Duration::from_secs(60);
 /// The share of recent blocks that then show the price. The margin is for blocks with the app's own cheap set-up.
 const HISTORY_PERCENT: usize = 55;
+/// The median fee is the price once more than this share of recent blocks show it.
+const MEDIAN_PERCENT: usize = 50;
 const BIDDER_LAMPORTS: u64 = 1_000_000_000_000;
 
 /// The compute units that a bid requests: enough for its three compute budget instructions.
@@ -45,6 +47,7 @@ const WRITE_LOCK_UNITS: u64 = 300;
 /// A bid's own signature, requested units, data and loaded accounts, rounded up.
 const FIXED_UNITS: u64 = 1_200;
 
+/// The feature gates that raise the compute limits of an account and of a block.
 const RAISE_ACCOUNT_LIMIT: &str = "htsptAwi2yRoZH83SKaUXykeZGtZHgxkS2QwW1pssR8";
 const RAISE_BLOCK_LIMIT: &str = "P1BCUMpAC7V2GRBRiJCNUgpMyWZhoqt3LKo712ePqsz";
 
@@ -101,7 +104,10 @@ pub(crate) fn fill_fee_history(shared: &Arc<Shared>) {
 
 /// Waits until the median fee of congested accounts is their price, or until the deadline.
 pub(crate) fn await_price(shared: &Shared, accounts: &[String], deadline: Instant) {
-    while lacks_price(&shared.pool, accounts, 50) && !shared.clock.is_released() && Instant::now() < deadline {
+    while lacks_price(&shared.pool, accounts, MEDIAN_PERCENT)
+        && !shared.clock.is_released()
+        && Instant::now() < deadline
+    {
         std::thread::sleep(2 * POLL_INTERVAL);
     }
 }
@@ -124,9 +130,9 @@ fn lacks_price(pool: &Pool, accounts: &[String], percent: usize) -> bool {
 /// Bids for some accounts. Dropping it ends their congestion.
 struct Bidder {
     shared: Arc<Shared>,
-    key: Keypair,
-    /// Empty if it only fills the fee history, by congesting its own account.
-    keys: Vec<Pubkey>,
+    payer: Keypair,
+    /// The accounts to congest. Empty if the bidder only fills the fee history, by congesting its own account.
+    accounts: Vec<Pubkey>,
     /// The compute units that may write one account in a block.
     units: u64,
     /// How many bids were made. Each contains its number, so that their signatures differ.
@@ -136,20 +142,24 @@ struct Bidder {
 }
 
 impl Bidder {
-    fn new(shared: &Arc<Shared>, keys: Vec<Pubkey>) -> Self {
+    fn new(shared: &Arc<Shared>, accounts: Vec<Pubkey>) -> Self {
         shared.market.bidders.fetch_add(1, Ordering::Relaxed);
         Self {
             shared: Arc::clone(shared),
-            key: Keypair::new(),
-            keys,
+            payer: Keypair::new(),
+            accounts,
             units: 0,
             bids: 0,
             waiting: Vec::new(),
         }
     }
 
+    const fn only_fills_history(&self) -> bool {
+        self.accounts.is_empty()
+    }
+
     fn end_height(&self) -> u64 {
-        if self.keys.is_empty() {
+        if self.only_fills_history() {
             u64::MAX
         } else {
             self.shared.market.end_height()
@@ -160,7 +170,7 @@ impl Bidder {
     fn start(&mut self) -> Option<()> {
         let shared = Arc::clone(&self.shared);
         let Shared { pool, clock, .. } = &*shared;
-        fund(pool, clock, &self.key.pubkey(), BIDDER_LAMPORTS)?;
+        fund(pool, clock, &self.payer.pubkey(), BIDDER_LAMPORTS)?;
         let limit = account_limit(pool)?;
 
         // The feature gate for 200 ms slots halves the limit, and a bid above the limit never lands.
@@ -194,7 +204,7 @@ impl Bidder {
         let blockhash = latest_blockhash(pool)?;
         let blocks_left = self.end_height().saturating_sub(self.shared.clock.height());
         // The fee history can do without a block now and then.
-        let backlog_max = if self.keys.is_empty() {
+        let backlog_max = if self.only_fills_history() {
             2 * BACKLOG_MIN
         } else {
             BACKLOG_MAX
@@ -202,7 +212,7 @@ impl Bidder {
         let backlog = blocks_left.clamp(BACKLOG_MIN, backlog_max);
         while (self.waiting.len() as u64) < backlog {
             self.bids += 1;
-            let bid = bid(&self.key, &self.keys, self.units, self.bids, blockhash);
+            let bid = bid(&self.payer, &self.accounts, self.units, self.bids, blockhash);
             let signature = pool
                 .client(pool.primary)
                 .send_transaction(&bid, Preflight::Skip, None)
@@ -216,7 +226,7 @@ impl Bidder {
 impl Drop for Bidder {
     fn drop(&mut self) {
         self.shared.market.bidders.fetch_sub(1, Ordering::Relaxed);
-        if !self.keys.is_empty() {
+        if !self.only_fills_history() {
             *lock(&self.shared.market.congestion) = None;
         }
     }

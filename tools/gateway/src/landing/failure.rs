@@ -53,7 +53,8 @@ pub(crate) fn fail_on_chain(shared: &Arc<Shared>, call: &Call) -> Option<(String
     let reserve = fee_and_rent(pool, &message)?.min(funds);
     let set_funds = |lamports| (payer.to_string(), Change::Lamports(lamports));
     changes.push(set_funds(reserve));
-    let is_drained = apply(shared, &changes).last() == Some(&true);
+    let applied = apply(shared, &changes);
+    let is_payer_drained = applied.last() == Some(&true);
 
     // From here on, every path must restore the accounts.
     let mut failure = None;
@@ -64,7 +65,7 @@ pub(crate) fn fail_on_chain(shared: &Arc<Shared>, call: &Call) -> Option<(String
         failure = Some((signature, error));
     }
 
-    if is_drained {
+    if is_payer_drained {
         // Add back what we took instead of restoring the old balance, so that the fee stays paid.
         let remaining = balance(pool, &payer).unwrap_or(reserve);
         originals.push(set_funds(remaining.saturating_add(funds - reserve)));
@@ -108,6 +109,7 @@ fn fee_and_rent(pool: &Pool, message: &VersionedMessage) -> Option<u64> {
     fee.checked_add(rent)
 }
 
+/// Whether the confirmed state of an account shows this change.
 fn is_confirmed(pool: &Pool, address: &str, change: Change) -> bool {
     let account = pool
         .client(pool.primary)

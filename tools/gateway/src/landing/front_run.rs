@@ -26,6 +26,7 @@ fn creations(message: &VersionedMessage) -> Vec<(Creation, &[u8])> {
             continue;
         }
         let program = message.static_account_keys()[usize::from(instruction.program_id_index)];
+        // The associated token program's `Create` has tag 0 or no data, and its `CreateIdempotent` has tag 1.
         let creation = match instruction.data.as_slice() {
             [] | [0] if program == ASSOCIATED_TOKEN => Creation::TokenAccount,
             [1] if program == ASSOCIATED_TOKEN => Creation::IdempotentTokenAccount,

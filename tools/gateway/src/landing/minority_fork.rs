@@ -1,4 +1,7 @@
 //! The `fork` fault: a leader processes a transaction in a block that the cluster abandons.
+//!
+//! That leader is the *minority leader*, a validator with less than a third of the stake, so the others go on without
+//! it.
 
 use super::{leaders::ORDER_SLOTS, preflight, submit};
 use crate::{call::Call, shared::Shared};
@@ -43,6 +46,7 @@ struct Fork {
 }
 
 impl Fork {
+    /// The fault commands that hide the leader's blocks, and then cut it off. Both are undone when the fork ends.
     fn orders(&self) -> [String; 2] {
         [
             format!("withhold {} shreds", self.node),

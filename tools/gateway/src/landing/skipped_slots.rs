@@ -15,18 +15,18 @@ pub(super) fn skip_around(shared: &Shared, call: &Call, slots: u32) -> Option<us
     // One gap goes before the slot that the call returns.
     let leaders = &shared.leaders;
     let _gap = leaders.gap.blocking_lock();
-    let before = leaders.skipped(Commitment::Confirmed);
+    let skipped_before = leaders.skipped(Commitment::Confirmed);
     let node = skip(shared, slots)?;
     shared.clock.wait_until(slots + ORDER_SLOTS as u32, || {
-        leaders.skipped(Commitment::Confirmed) > before
+        leaders.skipped(Commitment::Confirmed) > skipped_before
     });
 
     // A second gap goes after it.
     skip(shared, slots);
     if call.commitment() == Commitment::Finalized && !call.method.starts_with("slot") {
-        shared
-            .clock
-            .wait_until(FINALITY_WAIT_BLOCKS, || leaders.skipped(Commitment::Finalized) > before);
+        shared.clock.wait_until(FINALITY_WAIT_BLOCKS, || {
+            leaders.skipped(Commitment::Finalized) > skipped_before
+        });
     }
     Some(node)
 }

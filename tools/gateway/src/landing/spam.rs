@@ -48,7 +48,7 @@ pub(super) fn spam_subject_of(shared: &Arc<Shared>, call: &Call) -> Option<Strin
     if let Some(account) = subjects.find(|subject| subject.parse::<Pubkey>().is_ok()) {
         let account = spam_accounts(shared, &[account.to_owned()])?;
         if call.method == HISTORY && call.commitment() == Commitment::Finalized {
-            // Otherwise only an instant chain would list them.
+            // The history lists our transactions only once they are finalized.
             let slot = shared.pool.ledger_slot(shared.pool.primary, Commitment::Confirmed);
             let is_listed = || shared.pool.ledger_slot(shared.pool.primary, Commitment::Finalized) >= slot;
             shared.clock.wait_until(FINALITY_WAIT_BLOCKS, is_listed);
@@ -56,6 +56,7 @@ pub(super) fn spam_subject_of(shared: &Arc<Shared>, call: &Call) -> Option<Strin
         return Some(account);
     }
 
+    // The app follows whole blocks, so the spam goes on in the background for a while.
     let shared = Arc::clone(shared);
     let unrelated = Keypair::new().pubkey();
     let account = spam_accounts(&shared, &[unrelated.to_string()])?;

@@ -27,7 +27,7 @@ pub(crate) struct ThirdParty {
     key: Keypair,
     /// Added to the compute unit limit, so that equal transactions get different signatures.
     sent: AtomicU16,
-    /// Locked during an airdrop. Several at once could cover the transfer that must fail.
+    /// Locked during an airdrop. Several airdrops at once could fund the spam transfer that is meant to fail.
     funding: Mutex<()>,
     /// Locked while a transaction is made to fail. Sends wait for it, or an early resend would land first.
     pub busy: tokio::sync::Mutex<()>,
@@ -86,7 +86,8 @@ impl ThirdParty {
         let units = COMPUTE_UNITS + u32::from(self.sent.fetch_add(1, Ordering::Relaxed));
         let price = market.price();
 
-        // Version 1 has the compute unit limit and the price in its config instead of in instructions.
+        // Version 1 has the compute unit limit and the price in its config. The other versions need the
+        // instructions `SetComputeUnitLimit` (2) and `SetComputeUnitPrice` (3).
         if mode != SendMode::Version1 {
             for data in [[&[2], &units.to_le_bytes()[..]], [&[3], &price.to_le_bytes()[..]]] {
                 instructions.push(Instruction::new_with_bytes(

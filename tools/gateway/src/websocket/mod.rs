@@ -33,7 +33,7 @@ use tokio_tungstenite::{
 const READ_BUFFER_BYTES: usize = 8 * 1024;
 
 type NodeSocket = WebSocketStream<MaybeTlsStream<TcpStream>>;
-/// Its writer can be swapped, which is the only way to keep the library from answering a ping.
+/// The app's end. Its writer can be swapped, which is the only way to keep the library from answering a ping.
 type AppSocket = WebSocketStream<Join<ReadHalf<TokioIo<Upgraded>>, Writer>>;
 type Writer = Box<dyn AsyncWrite + Send + Unpin>;
 
@@ -41,7 +41,8 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, 
     let Ok(response) = create_response_with_body(&request, Body::empty) else {
         return error_response(StatusCode::BAD_REQUEST);
     };
-    // Under a narrower scope, only its subscriptions tell whether the product uses it.
+    // If faults can hit any request, they can break this WebSocket from the start. Under a narrower scope, that has to
+    // wait for a subscription which shows that the code under test uses it.
     let breakage = if shared.plan.scope == Scope::Everything {
         Some(shared.sockets.expose(&shared.clock).await)
     } else {

@@ -45,7 +45,7 @@ impl NotificationPacer {
 
     /// Waits until the primary node has the slot that a message from the WebSocket's node is about.
     pub(crate) async fn await_primary(&mut self, shared: &Arc<Shared>, text: &[u8]) {
-        let Some((commitment, slot)) = self.subject(text) else {
+        let Some((commitment, slot)) = self.reported_state(text) else {
             return;
         };
         let reached = &mut self.reached[commitment as usize];
@@ -63,8 +63,9 @@ impl NotificationPacer {
         shared.blocking(wait).await;
     }
 
-    /// The commitment and slot of the state that a message reports, if any.
-    fn subject(&mut self, text: &[u8]) -> Option<(Commitment, u64)> {
+    /// The commitment and slot of the state that a notification reports. A reply to a subscribe call reports none, but
+    /// its subscription id is remembered.
+    fn reported_state(&mut self, text: &[u8]) -> Option<(Commitment, u64)> {
         let message: NodeMessage = serde_json::from_slice(text).ok()?;
         let Some(notification) = message.params else {
             let commitment = self.requested.remove(&key(&message.id))?;
@@ -99,20 +100,20 @@ mod tests {
                 params,
             });
             assert_eq!(
-                pacer.subject(json!({"id": id, "result": id}).to_string().as_bytes()),
+                pacer.reported_state(json!({"id": id, "result": id}).to_string().as_bytes()),
                 None
             );
         }
-        let mut subject = |subscription: usize, value: Value| {
+        let mut state_of = |subscription: usize, value: Value| {
             let result = json!({"context": {"slot": 7}, "value": value});
-            pacer.subject(
+            pacer.reported_state(
                 json!({"params": {"subscription": subscription, "result": result}})
                     .to_string()
                     .as_bytes(),
             )
         };
-        assert_eq!(subject(1, json!({"err": null})), Some((Commitment::Confirmed, 7)));
-        assert_eq!(subject(0, json!({"err": null})), Some((Commitment::Processed, 7)));
-        assert_eq!(subject(1, "receivedSignature".into()), None);
+        assert_eq!(state_of(1, json!({"err": null})), Some((Commitment::Confirmed, 7)));
+        assert_eq!(state_of(0, json!({"err": null})), Some((Commitment::Processed, 7)));
+        assert_eq!(state_of(1, "receivedSignature".into()), None);
     }
 }

@@ -1,4 +1,9 @@
 //! Relays one WebSocket's messages, and injects the faults of its subscriptions.
+//!
+//! `disconnect` and `silence` *break* every WebSocket that is *exposed*, meaning that the code under test uses it. On a
+//! silent WebSocket, test code's calls are *exempt* and still get their responses.
+//!
+//! The steps of the relay return `None` when the WebSocket must close.
 
 use super::{
     AppSocket, NodeSocket,
@@ -25,10 +30,11 @@ use tokio_tungstenite::tungstenite::Message;
 /// Both ends of one WebSocket. A message is read only after the one before was written, so nothing queues here.
 pub(super) struct SocketRelay {
     shared: Arc<Shared>,
+    /// The number that identifies this WebSocket in the journal.
     socket: u64,
     app: AppSocket,
     node: NodeSocket,
-    /// `None` if the node is the primary one.
+    /// Delays notifications until the primary node has their slot. `None` if this WebSocket's node is the primary one.
     pacer: Option<NotificationPacer>,
     /// Reports the faults that break WebSockets. `None` until the product uses this one, and again once it is silent,
     /// because a disconnect would rescue its app.
@@ -37,6 +43,13 @@ pub(super) struct SocketRelay {
     fault_after_reply: Option<(Value, Fault)>,
     is_silent: bool,
     exempt: ExemptCalls,
+}
+
+/// The end of the WebSocket that a message came from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Side {
+    App,
+    Node,
 }
 
 impl SocketRelay {
@@ -71,12 +84,12 @@ impl SocketRelay {
         loop {
             let next = async {
                 tokio::select! {
-                    message = self.app.next() => (true, message),
-                    message = self.node.next() => (false, message),
+                    message = self.app.next() => (Side::App, message),
+                    message = self.node.next() => (Side::Node, message),
                 }
             };
             // A fault takes priority over messages, while the two ends take turns fairly.
-            let (from_app, message) = tokio::select! {
+            let (side, message) = tokio::select! {
                 biased;
                 Some(kind) = next_breakage(self.breakage.as_mut()) => {
                     self.handle_breakage(kind).await?;
@@ -86,7 +99,7 @@ impl SocketRelay {
             };
 
             match message?.ok()? {
-                Message::Ping(_) if from_app && self.is_silent => self.discard_pong().await?,
+                Message::Ping(_) if side == Side::App && self.is_silent => self.discard_pong().await?,
                 // The library answers pings.
                 Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => {}
                 Message::Close(frame) => {
@@ -95,13 +108,13 @@ impl SocketRelay {
                     let _ = self.app.close(frame).await;
                     return self.app.flush().await.ok();
                 }
-                message if from_app => self.relay_request(message).await?,
+                message if side == Side::App => self.relay_request(message).await?,
                 message => self.relay_response(message).await?,
             }
         }
     }
 
-    /// `None` if the WebSocket must close.
+    /// Silences this WebSocket, or records that it is being disconnected and returns `None`.
     async fn handle_breakage(&mut self, kind: Kind) -> Option<()> {
         if kind == Kind::Silence {
             self.is_silent = true;

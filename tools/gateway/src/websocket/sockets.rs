@@ -1,4 +1,6 @@
 //! Tells the open WebSockets when a fault breaks them, and keeps new ones waiting during the outage.
+//!
+//! A WebSocket is *exposed* while a fault may break it: the code under test uses it, and it is not silent yet.
 
 use crate::{clock::Clock, fault::Kind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +18,7 @@ pub(crate) struct Sockets {
 }
 
 impl Sockets {
-    /// Whether there is a WebSocket that a fault may break: the product uses it, and it is not silent yet.
+    /// Whether any WebSocket is exposed.
     pub(crate) fn has_exposed(&self) -> bool {
         !self.breakage.is_closed()
     }

@@ -76,31 +76,35 @@ const TOX_PASSED: &str = "SOLANA_*,ANCHOR_*,_SUNDOG_*,PYTHONPATH,NODE_OPTIONS";
 /// What the preload is to do in one run.
 #[derive(Serialize)]
 pub(crate) struct Settings<'a> {
+    /// The project's directory.
     pub root: &'a Path,
+    /// The values of `--product`.
     pub product: &'a [String],
     /// The only tests to run, and the files that hold them.
     pub tests: Option<&'a [String]>,
     pub files: Option<&'a [String]>,
-    /// A test's own timeout is set for a calm cluster, so under faults it would say nothing about the product.
+    /// Whether to remove the tests' own timeouts. They are set for a healthy cluster, so under faults they would say
+    /// nothing about the product.
     pub lift_timeouts: bool,
     /// Set under an unknown runner, whose whole run counts as the test with this name.
     pub only_test: Option<&'a str>,
+    /// Whether the preload asks the gateway to skip the time in which a test only waits.
     pub skips_time: bool,
     /// Whether a fault can keep the test runner's process alive after its last hook.
     pub leaves_dead_socket: bool,
-    /// The ports that a suite may hard-code, and this job's own.
+    /// Maps the ports that a suite may hard-code to this job's own.
     pub redirects: &'a BTreeMap<u16, u16>,
 }
 
 /// The unpacked preload and plugin.
 pub(crate) struct Attachment {
     directory: PathBuf,
-    /// Tracing slows an app down, so it is turned off once it has proved useless.
+    /// Whether the app loads them. Tracing slows an app down, so it is turned off once it has proved useless.
     pub is_enabled: bool,
 }
 
 impl Attachment {
-    /// Unpacks them in a temporary directory whose `bin` comes first in the app's `PATH`.
+    /// Unpacks the preload and the plugin in a temporary directory whose `bin` comes first in the app's `PATH`.
     pub(crate) fn unpack(directory: &Path) -> anyhow::Result<Self> {
         let attachment = Self {
             directory: directory.to_owned(),
@@ -152,7 +156,8 @@ impl Attachment {
         Ok(path)
     }
 
-    /// The variables that load them, on top of the user's own values.
+    /// The variables that load the preload and the plugin, on top of the user's own values. `is_quick` is for a run
+    /// that skips time, and adds variables that make the app start faster.
     pub(crate) fn environment(&self, is_quick: bool) -> Vec<(&'static str, String)> {
         let joined = |name: &'static str, separator: &str, ours: String| match std::env::var(name) {
             Ok(theirs) if !theirs.is_empty() => (name, format!("{ours}{separator}{theirs}")),

@@ -1,4 +1,6 @@
 //! The results of tests and of calls into the product, which the preload appends to a file.
+//!
+//! The *preload* is our code inside the app's test runner. The *product* is the code that the tests call.
 
 use serde::Deserialize;
 use std::{
@@ -34,7 +36,7 @@ pub(crate) struct Test {
     pub id: String,
     pub file: Option<String>,
     pub status: Status,
-    /// When the runner learned of that status.
+    /// When we learned of that status.
     pub since: Instant,
     pub duration: Duration,
     pub error: Option<String>,
@@ -75,6 +77,7 @@ pub(crate) struct CallResult {
     pub waited_micros: Option<u64>,
 }
 
+/// One JSON line of the preload's file.
 #[derive(Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 enum Line {
@@ -100,6 +103,7 @@ enum Line {
         #[serde(flatten)]
         result: CallResult,
     },
+    /// A test's clock jumped ahead by `ms`. A test that did not run has an `End` line instead.
     Skip {
         test: String,
         ms: u32,
@@ -115,12 +119,15 @@ pub(crate) struct Results {
     pub runner: Option<String>,
     /// In the order in which they started.
     pub tests: Vec<Test>,
+    /// By the id that the preload gave the call.
     pub calls: BTreeMap<String, CallResult>,
+    /// The preload's notes for the user.
     pub problems: Vec<String>,
     /// Whether a test file called the product outside any runner that the preload knows.
     pub has_unknown_runner: bool,
     /// uvloop connects in C, where the plugin cannot lead a hard-coded port to another job's gateway.
     pub uses_uvloop: bool,
+    /// Whether tests were left out because of [`TEST_BYTES_MAX`].
     pub has_overflowed: bool,
     test_bytes: usize,
     call_bytes: usize,
@@ -188,6 +195,7 @@ impl Results {
         }
     }
 
+    /// Finds or adds a test, and charges its line's `bytes` to the memory budget. `None` once that is used up.
     fn entry(&mut self, id: String, bytes: usize) -> Option<&mut Test> {
         self.test_bytes = self.test_bytes.saturating_add(bytes);
         if self.test_bytes > TEST_BYTES_MAX {
@@ -229,7 +237,7 @@ impl Results {
             Status::Passed
         };
         let ms = Some(duration.as_millis() as u64);
-        // An exit code does not show that the product threw.
+        // A failure counts as an assertion, because an exit code does not show that the product threw.
         self.add(
             Line::End {
                 test: ONLY_TEST.to_owned(),

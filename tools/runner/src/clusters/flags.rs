@@ -1,4 +1,5 @@
-//! Combines the flags of the user, the suite and the runner.
+//! Combines the localnet flags from three sources: the user's on our command line, the suite's on the validator that it
+//! starts, and the runner's own, which shorten slots and keep blockhashes valid for long enough.
 
 use super::Lifetime;
 use crate::pace::SHORTEST_SLOT_MS;
@@ -7,19 +8,19 @@ use sundog_localnet::{
     flags::{Flag, table::UnderTest},
 };
 
-/// A blockhash's usual lifetime.
+/// How many blocks a blockhash is valid for by default.
 pub(super) const BLOCKHASH_BLOCKS: u64 = 150;
-/// A suite that asks for shorter epochs than this default waits for them, and times its work within them.
-const EPOCH_SLOTS: u64 = 8_192;
+/// A localnet's default epoch length.
+const DEFAULT_EPOCH_SLOTS: u64 = 8_192;
 
-/// Parses flags of this command, for a localnet in any working directory.
+/// Parses the user's flags, and makes their paths absolute, because the localnet may start in another directory.
 pub(super) fn parse(words: &[String]) -> anyhow::Result<FlagLine> {
     let mut flags = FlagLine::parse(words)?;
     flags.resolve_paths()?;
     Ok(flags)
 }
 
-/// The flags of a validator that the suite starts. The suite relies on its own, so they win over the user's.
+/// The flags of a validator that the suite starts. The suite relies on its own flags, so they win over the user's.
 pub(super) fn combine(suite: &FlagLine, user: &FlagLine, notify: &mut dyn FnMut(String)) -> anyhow::Result<FlagLine> {
     let mut flags = suite.clone();
     for flag in flags.flags().filter(|flag| flag.row().from_suite == UnderTest::Dropped) {
@@ -29,9 +30,10 @@ pub(super) fn combine(suite: &FlagLine, user: &FlagLine, notify: &mut dyn FnMut(
     }
     flags.retain(|flag| flag.row().from_suite.is_passed());
 
-    // A mistake in the suite's flags must not be blamed on the user's.
-    flags.slot_time()?;
-    for name in flags.merge(user) {
+    // If the suite's flags were invalid, the merge would report every flag of the user as a conflict.
+    validate(&flags)?;
+    let conflicts = flags.merge(user);
+    for name in conflicts {
         notify(format!(
             "--{name} does not apply to the suite's own validator, whose flags conflict with it"
         ));
@@ -39,13 +41,21 @@ pub(super) fn combine(suite: &FlagLine, user: &FlagLine, notify: &mut dyn FnMut(
     Ok(flags)
 }
 
+/// Fails unless the flags describe a valid localnet. Computing the slot time checks all of them.
+fn validate(flags: &FlagLine) -> anyhow::Result<()> {
+    flags.slot_time()?;
+    Ok(())
+}
+
 /// Whether a validator that the suite starts can have the runner's short slots.
 pub(super) fn allows_short_slots(flags: &FlagLine) -> anyhow::Result<bool> {
     let sets_slots = flags.flags().any(|flag| flag.row().from_suite == UnderTest::SetsSlots);
-    Ok(!sets_slots && flags.slots_per_epoch()? >= EPOCH_SLOTS)
+    // A suite that shortens its epochs waits for them and times its work within them, so their duration must stay.
+    Ok(!sets_slots && flags.slots_per_epoch()? >= DEFAULT_EPOCH_SLOTS)
 }
 
-/// A suite tunes its slot time for the single node of the test validator. Three cannot keep up with the shortest ones.
+/// Shrinks the cluster to one validator if the suite's slots are too short for the default three, and nobody chose the
+/// validators. A suite tunes its slot time for the single node of `solana-test-validator`.
 pub(super) fn fit_cluster_to_slots(flags: &mut FlagLine, notify: &mut dyn FnMut(String)) -> anyhow::Result<()> {
     let slot_ms = flags.slot_time()?.as_millis();
     let sets_validators = flags
@@ -60,8 +70,8 @@ pub(super) fn fit_cluster_to_slots(flags: &mut FlagLine, notify: &mut dyn FnMut(
     Ok(())
 }
 
-/// Adds the runner's choices for a new genesis.
-pub(super) fn complete(flags: &mut FlagLine, slot_ms: Option<u64>, lifetime: Lifetime) -> anyhow::Result<()> {
+/// Sets the runner's slot time, if it has chosen one, and makes blockhashes last for `lifetime`.
+pub(super) fn set_timing(flags: &mut FlagLine, slot_ms: Option<u64>, lifetime: Lifetime) -> anyhow::Result<()> {
     if let Some(slot_ms) = slot_ms {
         flags.set("slot-ms", slot_ms);
     }
@@ -71,13 +81,14 @@ pub(super) fn complete(flags: &mut FlagLine, slot_ms: Option<u64>, lifetime: Lif
     Ok(())
 }
 
-/// The value of `--blockhash-blocks`, if the cluster needs and allows it.
+/// The `--blockhash-blocks` that `lifetime` needs. `None` if the default is enough, or if other flags decide it.
 fn blockhash_blocks(flags: &FlagLine, lifetime: Lifetime) -> anyhow::Result<Option<u64>> {
-    let blocks = lifetime.blocks + lifetime.time.as_millis().div_ceil(flags.slot_time()?.as_millis()) as u64;
-    let is_fixed = flags
+    let slot_ms = flags.slot_time()?.as_millis();
+    let blocks = lifetime.blocks + lifetime.time.as_millis().div_ceil(slot_ms) as u64;
+    let is_decided_elsewhere = flags
         .flags()
         .any(|flag| matches!(flag, Flag::Instant | Flag::Agave | Flag::BlockhashBlocks));
-    if is_fixed || blocks <= BLOCKHASH_BLOCKS {
+    if is_decided_elsewhere || blocks <= BLOCKHASH_BLOCKS {
         return Ok(None);
     }
     Ok(Some(blocks))

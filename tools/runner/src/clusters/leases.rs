@@ -1,4 +1,7 @@
 //! Decides which cluster of a run may use a port or a ledger.
+//!
+//! A *lease* is a cluster's exclusive claim to its ports and its ledger directory. The cluster runs until its lease is
+//! over. The *default cluster* is the one that the runner starts for every suite that does not start its own validator.
 
 use super::{POLL_INTERVAL, ports::Relay};
 use anyhow::{bail, ensure};
@@ -12,39 +15,52 @@ use std::{
 use sundog_console::Interrupt;
 use sundog_types::lock;
 
-/// Clusters that run at once. A further one fails to start.
+/// The most clusters that run at once. A further one fails to start.
 const CLUSTERS_MAX: usize = 32;
-/// How long a signal may take to reach a validator whose successor has already started.
+/// How long a new validator waits for a conflicting lease to end. The suite may have killed that lease's validator just
+/// before it started the new one.
 const HANDOVER_WAIT: Duration = Duration::from_secs(2);
 
 /// What a cluster uses, and for how long.
 #[derive(Default)]
 pub(super) struct Lease {
-    pub is_default: bool,
-    /// Whether it serves the ports in the app's environment.
-    pub is_main: bool,
+    pub is_default_cluster: bool,
+    /// Whether the cluster serves the ports in the app's environment. The default cluster does, and so does a validator
+    /// that replaces it.
+    pub has_main_ports: bool,
+    /// The RPC and WebSocket ports that the suite asked for.
     pub ports: Vec<u16>,
+    /// The ledger directory that the suite named.
     pub ledger: Option<PathBuf>,
-    /// A nonblocking connection to the process that the suite will kill.
-    pub owner: Option<UnixStream>,
-    /// The processes that own its ports. The suite may kill one of those instead.
+    /// A nonblocking connection to the stand-in, which is the process that the suite takes for its validator and kills
+    /// to stop it. `None` for the default cluster and for a daemon.
+    pub stand_in: Option<UnixStream>,
+    /// The processes that listen on the cluster's ports. The suite may kill one of those instead.
     pub relays: Mutex<Vec<Arc<Relay>>>,
+    /// Set to make the cluster stop.
     pub end: Interrupt,
 }
 
 impl Lease {
+    /// Whether the cluster must stop, because it was told to or because the suite has killed one of its processes.
     pub(crate) fn is_over(&self) -> bool {
-        // The read would block for as long as the other process keeps its end open.
-        let is_open = |mut owner: &UnixStream| {
-            owner
-                .read(&mut [0])
-                .is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
-        };
         let has_lost_port = lock(&self.relays).iter().any(|relay| relay.has_ended());
-        self.end.is_asked() || has_lost_port || !self.owner.as_ref().is_none_or(is_open)
+        self.end.is_asked() || has_lost_port || self.has_stand_in_exited()
     }
 
-    /// Closes its ports, so that the next validator can have them while this chain is still being read.
+    fn has_stand_in_exited(&self) -> bool {
+        let Some(mut stream) = self.stand_in.as_ref() else {
+            return false;
+        };
+        // The read would block for as long as the other process keeps its end open.
+        let is_open = stream
+            .read(&mut [0])
+            .is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
+        !is_open
+    }
+
+    /// Ends the lease and closes its ports, so that the next validator can have them while this chain is still being
+    /// read.
     pub(crate) fn close_ports(&self) {
         self.end.ask();
         lock(&self.relays).clear();
@@ -58,7 +74,7 @@ impl Lease {
         if self.ledger.is_some() && self.ledger == other.ledger {
             return self.ledger.as_ref().map(|ledger| ledger.display().to_string());
         }
-        if self.is_main && other.is_main {
+        if self.has_main_ports && other.has_main_ports {
             return Some("the default RPC or WebSocket port".to_owned());
         }
         None
@@ -76,13 +92,14 @@ pub(super) struct LeaseGuard<'a> {
 }
 
 impl Leases {
-    /// Waits for conflicting clusters that are about to end. The default cluster is stopped for any other.
+    /// Acquires a lease, after waiting for conflicting clusters that are about to end. The default cluster always
+    /// yields: it is stopped for a suite's validator, and never waits for one.
     pub(crate) fn take(&self, lease: Lease) -> anyhow::Result<LeaseGuard<'_>> {
         let lease = Arc::new(lease);
         let deadline = Instant::now() + HANDOVER_WAIT;
         loop {
             let mut held = lock(&self.0);
-            let Some((other, what)) = held.iter().find_map(|other| Some((other, lease.conflict(other)?))) else {
+            let Some((other, resource)) = held.iter().find_map(|other| Some((other, lease.conflict(other)?))) else {
                 ensure!(
                     held.len() < CLUSTERS_MAX,
                     "{CLUSTERS_MAX} validators are running; run fewer tests at once"
@@ -91,11 +108,12 @@ impl Leases {
                 return Ok(LeaseGuard { lease, leases: self });
             };
 
-            if other.is_default && !lease.is_default {
+            if other.is_default_cluster && !lease.is_default_cluster {
                 other.end.ask();
             }
-            if lease.is_default || (!other.is_over() && Instant::now() > deadline) {
-                bail!("another validator of this suite is using {what}; stop that one first");
+            // A lease that is over will be released soon, so the deadline does not apply to it.
+            if lease.is_default_cluster || (!other.is_over() && Instant::now() > deadline) {
+                bail!("another validator of this suite is using {resource}; stop that one first");
             }
             drop(held);
             std::thread::sleep(POLL_INTERVAL);

@@ -14,9 +14,10 @@ use sundog_console::Layout;
 use sundog_localnet::{continues, hosted};
 use tempfile::TempDir;
 
-/// Stopped ledgers that can resume. The oldest is removed first.
+/// How many ledgers of stopped validators are kept, so that they can resume. The oldest is removed first.
 const STOPPED_MAX: usize = 8;
-/// A link to the real ledger. If it is gone, the suite has deleted the directory.
+/// The name of a link from the suite's directory to the real ledger. If it is gone, the suite has deleted the
+/// directory.
 const LINK: &str = "sundog-test";
 
 /// The ledgers of one run.
@@ -39,9 +40,12 @@ impl Ledgers {
         TempDir::with_prefix_in("localnet-", &self.scratch).context("cannot create a temporary directory")
     }
 
-    /// The ledger behind the directory that a suite named.
-    pub(crate) fn open(&mut self, named: &Path, resets: bool, notify: &dyn Fn(String)) -> anyhow::Result<TempDir> {
-        let linked = fs::read_link(named.join(LINK)).unwrap_or_default();
+    /// The real ledger for a validator that the suite starts in `suite_dir`, with `--reset` if `resets` is set.
+    ///
+    /// This is the ledger of the last validator in that directory, or else a copy of one that was there before the run,
+    /// or else an empty one.
+    pub(crate) fn open(&mut self, suite_dir: &Path, resets: bool, notify: &dyn Fn(String)) -> anyhow::Result<TempDir> {
+        let linked = fs::read_link(suite_dir.join(LINK)).unwrap_or_default();
         let index = self.stopped.iter().position(|ledger| ledger.path() == linked);
         if let Some(index) = index
             && let Some(ledger) = self.stopped.remove(index)
@@ -53,31 +57,31 @@ impl Ledgers {
         }
 
         let ledger = self.create()?;
-        let existing = Layout::new(named);
-        let place = named.display();
+        let existing = Layout::new(suite_dir);
+        let shown = suite_dir.display();
         if resets && existing.genesis().exists() {
             hosted::erase_ledger(&existing)?;
         } else if continues(&existing) {
             let copied = Command::new("cp")
                 .arg("-RP")
-                .arg(named.join("."))
+                .arg(suite_dir.join("."))
                 .arg(ledger.path())
                 .status()?;
-            ensure!(copied.success(), "cannot copy the ledger in {place}; is the disk full?");
+            ensure!(copied.success(), "cannot copy the ledger in {shown}; is the disk full?");
             notify(format!(
-                "each run resumes a copy of the ledger in {place}; delete it to start from genesis"
+                "each run resumes a copy of the ledger in {shown}; delete it to start from genesis"
             ));
         } else if existing.genesis().exists() {
             notify(format!(
-                "Sundog cannot resume the ledger in {place}, so each run starts from genesis"
+                "Sundog cannot resume the ledger in {shown}, so each run starts from genesis"
             ));
         } else if linked.starts_with(&self.scratch) && !resets {
             notify(format!(
-                "{place} starts from genesis again: only the last {STOPPED_MAX} stopped ledgers are kept"
+                "{shown} starts from genesis again: only the last {STOPPED_MAX} stopped ledgers are kept"
             ));
         }
-        self.link(named, ledger.path())
-            .with_context(|| format!("cannot write to {place}; check its permissions"))?;
+        self.link(suite_dir, ledger.path())
+            .with_context(|| format!("cannot write to {shown}; check its permissions"))?;
         Ok(ledger)
     }
 
@@ -87,19 +91,20 @@ impl Ledgers {
         self.stopped.truncate(STOPPED_MAX);
     }
 
-    fn link(&self, named: &Path, ledger: &Path) -> std::io::Result<()> {
-        self.cleanup.create_directory(named)?;
-        let earlier = fs::read_link(named.join(LINK)).ok();
+    /// Links the ledger's keys and log into the suite's directory, and replaces the links to an earlier ledger.
+    fn link(&self, suite_dir: &Path, ledger: &Path) -> std::io::Result<()> {
+        self.cleanup.create_directory(suite_dir)?;
+        let earlier_ledger = fs::read_link(suite_dir.join(LINK)).ok();
         let files = hosted::ledger_files().map(|name| (name, ledger.join(name)));
         for (name, target) in files.chain([(LINK, ledger.to_owned())]) {
-            let path = named.join(name);
+            let path = suite_dir.join(name);
             if let Ok(old_target) = fs::read_link(&path)
-                && let Some(earlier) = &earlier
-                && old_target.starts_with(earlier)
+                && let Some(earlier_ledger) = &earlier_ledger
+                && old_target.starts_with(earlier_ledger)
             {
                 fs::remove_file(&path)?;
             }
-            // Any other file may be somebody's key.
+            // A file that we did not create may be somebody's key, so it is never replaced.
             if path.symlink_metadata().is_err() {
                 self.cleanup.create_link(&target, &path)?;
             }
@@ -112,8 +117,8 @@ impl Ledgers {
 mod tests {
     use super::*;
 
-    fn cycle(ledgers: &mut Ledgers, named: &Path, resets: bool) -> PathBuf {
-        let ledger = ledgers.open(named, resets, &drop).expect("a ledger");
+    fn cycle(ledgers: &mut Ledgers, suite_dir: &Path, resets: bool) -> PathBuf {
+        let ledger = ledgers.open(suite_dir, resets, &drop).expect("a ledger");
         let path = ledger.path().to_owned();
         ledgers.keep(ledger);
         path
@@ -123,13 +128,13 @@ mod tests {
     fn a_ledger_resumes_until_it_is_reset_deleted_or_evicted() {
         let root = tempfile::tempdir().expect("a directory");
         let mut ledgers = Ledgers::new(root.path());
-        let named = root.path().join("named");
-        let first = cycle(&mut ledgers, &named, false);
-        assert_eq!(cycle(&mut ledgers, &named, false), first);
-        let second = cycle(&mut ledgers, &named, true);
+        let suite_dir = root.path().join("named");
+        let first = cycle(&mut ledgers, &suite_dir, false);
+        assert_eq!(cycle(&mut ledgers, &suite_dir, false), first);
+        let second = cycle(&mut ledgers, &suite_dir, true);
         assert!(!first.exists());
-        fs::remove_dir_all(&named).expect("removed");
-        let third = cycle(&mut ledgers, &named, false);
+        fs::remove_dir_all(&suite_dir).expect("removed");
+        let third = cycle(&mut ledgers, &suite_dir, false);
         assert_ne!(third, second);
 
         for other in 0..STOPPED_MAX {
@@ -147,8 +152,8 @@ mod tests {
         fs::create_dir(&old)
             .and_then(|()| fs::write(old.join("faucet-keypair.json"), "mine"))
             .expect("written");
-        for named in ["old", "it's new/a", "it's new/b"] {
-            cycle(&mut ledgers, &root.path().join(named), true);
+        for suite_dir in ["old", "it's new/a", "it's new/b"] {
+            cycle(&mut ledgers, &root.path().join(suite_dir), true);
         }
         drop(ledgers);
         assert_eq!(

@@ -4,6 +4,7 @@ use super::{Lifetime, flags::BLOCKHASH_BLOCKS};
 use std::time::Duration;
 use sundog_localnet::{FlagLine, flags::feature_choice::Like};
 
+/// One property of mainnet that a run's clusters can take on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Difference {
     Rent,
@@ -33,13 +34,13 @@ impl Difference {
         })
     }
 
-    /// The flags that give a cluster this difference alone, beside any slot time that the user has chosen.
-    pub(crate) fn flags(self, users_slot: Option<Duration>) -> anyhow::Result<Vec<String>> {
+    /// The flags that give a cluster only this difference. `users_slot_time` is the slot time if the user chose one.
+    pub(crate) fn flags(self, users_slot_time: Option<Duration>) -> anyhow::Result<Vec<String>> {
         Ok(match self {
             Self::Rent => vec![format!("--lamports-per-byte={}", Like::Mainnet.dated_rent().0)],
             Self::Consensus if Like::Mainnet.runs_alpenglow() => vec!["--alpenglow".to_owned()],
             Self::Consensus => Vec::new(),
-            Self::BlockhashLifetime if let Some(slot) = users_slot => {
+            Self::BlockhashLifetime if let Some(slot) = users_slot_time => {
                 vec![format!(
                     "--blockhash-blocks={}",
                     blockhash_time()?.as_millis().div_ceil(slot.as_millis())
@@ -55,15 +56,18 @@ impl Difference {
     }
 }
 
+/// Mainnet's slot time.
 pub(super) fn slot_time() -> anyhow::Result<Duration> {
     FlagLine::parse(&["--like=mainnet".to_owned()])?.slot_time()
 }
 
+/// How long a blockhash lasts on mainnet.
 pub(crate) fn blockhash_time() -> anyhow::Result<Duration> {
     Ok(slot_time()? * BLOCKHASH_BLOCKS as u32)
 }
 
-/// The runner's slots are shorter than mainnet's, so a blockhash gets the same time in more blocks.
+/// Mainnet's blockhash lifetime, if that is one of the differences. It is given as a time, because the runner's slots
+/// are shorter than mainnet's.
 pub(super) fn lifetime(differences: &[Difference]) -> anyhow::Result<Option<Lifetime>> {
     if !differences.contains(&Difference::BlockhashLifetime) {
         return Ok(None);
@@ -74,24 +78,29 @@ pub(super) fn lifetime(differences: &[Difference]) -> anyhow::Result<Option<Life
     }))
 }
 
-/// Adds to the flags of a new genesis. What the user or the suite chose stays.
+/// Adds the differences to the flags of a new genesis, unless they conflict with what the user or the suite chose.
+///
+/// `instant_slot_time` is the time that a block stands for, if the cluster is an instant chain.
 pub(super) fn add_flags(
     flags: &mut FlagLine,
     differences: &[Difference],
-    instant_slot: Option<Duration>,
+    instant_slot_time: Option<Duration>,
 ) -> anyhow::Result<()> {
     for difference in differences {
-        match (difference, instant_slot) {
-            // A fork's accounts were funded for the rent of its source.
-            (Difference::Rent, _) if flags.has("fork") => {}
-            (Difference::Rent | Difference::Consensus, _) => {
+        match difference {
+            // With `--fork`, accounts come from another cluster, and were funded for that cluster's rent.
+            Difference::Rent if flags.has("fork") => {}
+            Difference::Rent | Difference::Consensus => {
                 flags.merge(&FlagLine::parse(&difference.flags(None)?)?);
             }
-            // An idle instant chain saves blocks, which would make its blockhashes last longer.
-            (Difference::BlockhashLifetime, Some(slot)) if flags.has("slot-ms") => {
-                flags.set("slot-ms", slot.as_millis() as u64);
+            Difference::BlockhashLifetime => {
+                // An instant chain gets longer slots to save CPU. Undo that, or its blockhashes would last too long.
+                if let Some(slot_time) = instant_slot_time
+                    && flags.has("slot-ms")
+                {
+                    flags.set("slot-ms", slot_time.as_millis() as u64);
+                }
             }
-            (Difference::BlockhashLifetime, _) => {}
         }
     }
     Ok(())
@@ -106,7 +115,7 @@ mod tests {
         let words: Vec<_> = given.split_whitespace().map(str::to_owned).collect();
         let mut line = FlagLine::parse(&words).expect("valid");
         let lifetime = lifetime(&Difference::ALL).expect("valid").expect("mainnet's");
-        flags::complete(&mut line, Some(50), lifetime).expect("valid");
+        flags::set_timing(&mut line, Some(50), lifetime).expect("valid");
         add_flags(&mut line, &Difference::ALL, None).expect("valid");
         line.words().join(" ")
     }
@@ -126,9 +135,9 @@ mod tests {
 
     #[test]
     fn the_flags_that_repeat_a_blockhash_lifetime_fit_the_users_slots() {
-        let flags = |users_slot| {
+        let flags = |users_slot_time| {
             Difference::BlockhashLifetime
-                .flags(users_slot)
+                .flags(users_slot_time)
                 .expect("valid")
                 .join(" ")
         };

@@ -4,6 +4,9 @@
 //!   app --> SOLANA_RPC_URL, or a relay on 8899 -------------> gateway --> default localnet
 //!    `----> stand-in on PATH --> run --> a relay on its ports: gateway --> localnet with the suite's flags
 //! ```
+//!
+//! A *stand-in* is our replacement for `solana-test-validator` or `surfpool`, which asks the run for a cluster. A
+//! *relay* is a process that forwards a well-known port to a gateway.
 
 mod flags;
 mod leases;
@@ -40,7 +43,7 @@ use sundog_terminal::tell;
 use sundog_types::lock;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Notices that are remembered, so that each is printed once. Further ones may repeat.
+/// How many notices are remembered, so that each is printed once. Further ones may repeat.
 const NOTICES_MAX: usize = 256;
 
 /// How long a blockhash must last: this many blocks, plus this much time.
@@ -70,6 +73,7 @@ pub(crate) struct Clusters<'a> {
     user_flags: FlagLine,
     /// The user's flags, and those of the Anchor workspace.
     default_flags: FlagLine,
+    /// The socket that stand-ins connect to. `None` if they could not be installed.
     stand_ins: Option<UnixListener>,
     ports: Mutex<Ports>,
     pace: Mutex<AdaptiveSlotTime>,
@@ -77,10 +81,10 @@ pub(crate) struct Clusters<'a> {
     /// Where every cluster's transactions are traced, if they are.
     collector: Option<Arc<Mutex<Collector>>>,
     is_collector_quiet: bool,
-    /// What the earlier runs have shown.
-    usage: ClusterUsage,
+    /// How the suite got its clusters in all earlier runs.
+    earlier_usage: ClusterUsage,
     slot_time: Duration,
-    /// The first job's ports that a suite may hard-code, and this job's own.
+    /// Maps the first job's ports, which a suite may hard-code, to this job's own. Empty in the first job.
     pub redirects: BTreeMap<u16, u16>,
     /// What the next run's clusters take from mainnet.
     pub differences: Vec<Difference>,
@@ -107,7 +111,7 @@ impl<'a> Clusters<'a> {
             pace: Mutex::new(lock(&self.pace).clone()),
             notices: Arc::clone(&self.notices),
             collector: self.collector.clone(),
-            usage: self.usage,
+            earlier_usage: self.earlier_usage,
             slot_time: self.slot_time,
             ..sibling
         })
@@ -115,9 +119,11 @@ impl<'a> Clusters<'a> {
 
     /// Whether the suite starts validators, whose ports and directories would conflict between two runs.
     pub(crate) const fn has_own_validators(&self) -> bool {
-        self.usage.spawns
+        self.earlier_usage.spawns
     }
 
+    /// Binds the ports and prepares the app's environment. An `rpc_port` of 0 uses only free ports, and `None` also
+    /// tries 8899.
     fn on_port(
         given: &LocalnetFlags,
         interrupt: &'a Interrupt,
@@ -167,7 +173,7 @@ impl<'a> Clusters<'a> {
             is_collector_quiet: false,
             redirects: BTreeMap::new(),
             differences: Vec::new(),
-            usage: ClusterUsage::default(),
+            earlier_usage: ClusterUsage::default(),
         })
     }
 
@@ -190,7 +196,7 @@ impl<'a> Clusters<'a> {
         self.slot_time
     }
 
-    /// Runs the app, and repeats a run whose result says nothing about the app.
+    /// Runs the app on fresh clusters. The run is repeated if the runner's own setup may have caused its result.
     pub(crate) fn host(
         &mut self,
         plan: &Plan,
@@ -202,7 +208,7 @@ impl<'a> Clusters<'a> {
             anyhow::ensure!(!self.interrupt.is_asked(), "interrupted");
             lock(&self.ports).restore()?;
             let (ending, mut seen) = Run::new(self, plan, lifetime, speed).host(app)?;
-            if !self.usage.spawns && !seen.usage.spawns && stand_ins::has_started(&self.scratch) {
+            if !self.earlier_usage.spawns && !seen.usage.spawns && stand_ins::has_started(&self.scratch) {
                 // The suite ended before its validator had connected, so it mistook the default cluster for its own.
                 seen.usage = ClusterUsage {
                     spawns: true,
@@ -213,13 +219,11 @@ impl<'a> Clusters<'a> {
             }
 
             let must_repeat = self.prepare_repeat(&ending, &seen);
-            self.usage.spawns |= seen.usage.spawns;
-            self.usage.replaces_default |= seen.usage.replaces_default;
-            self.usage.uses_default |= seen.usage.uses_default;
+            self.earlier_usage.include(seen.usage);
             self.slot_time = seen.slot_time.unwrap_or(self.slot_time);
 
             if !must_repeat {
-                // A run that needed no cluster has missed nothing.
+                // A run that needed no cluster has no record, and nothing is missing from it.
                 let empty = Record {
                     is_complete: true,
                     ..Record::default()
@@ -235,31 +239,40 @@ impl<'a> Clusters<'a> {
         }
     }
 
-    /// Whether the runner may have caused this result. If so, it removes the cause.
+    /// Returns whether the run must be repeated because the runner may have caused its result. If so, the next attempt
+    /// gets no default cluster, a free port 8899, or longer slots.
     fn prepare_repeat(&self, ending: &Ending, seen: &Seen) -> bool {
         let has_failed = ending.failure.is_some();
-        // Even without a request, an open port may have told the suite that its validator was ready.
-        if seen.usage.replaces_default && !self.usage.replaces_default && (seen.usage.uses_default || has_failed) {
+
+        // The default cluster was on the ports of the suite's own validator. Even if it got no request, its open port
+        // may have told the suite that the validator was ready.
+        let is_newly_replaced = seen.usage.replaces_default && !self.earlier_usage.replaces_default;
+        if is_newly_replaced && (seen.usage.uses_default || has_failed) {
             tell("the suite starts its own validator; repeating the run without the default cluster");
             return true;
         }
 
-        // `anchor test`, for one, does not start its validator while the port is open.
+        // Some suites, such as `anchor test`, refuse to start their validator while its port is open.
         let port = ports::USUAL[0];
         let output = ending.output.to_lowercase();
         let wants_port = output
             .lines()
             .any(|line| line.contains(&port.to_string()) && line.contains("in use"));
-        if has_failed && wants_port && !self.usage.uses_default && lock(&self.ports).release_usual() {
+        if has_failed && wants_port && !self.earlier_usage.uses_default && lock(&self.ports).release_usual() {
             tell(format_args!(
                 "the suite needs port {port} to be free; repeating the run without it"
             ));
             return true;
         }
 
-        has_failed && seen.has_starved && lock(&self.pace).slow_down()
+        // The machine did not keep up with the slots.
+        if has_failed && seen.has_starved {
+            return lock(&self.pace).slow_down();
+        }
+        false
     }
 
+    /// Prints a notice, unless an earlier run has printed it.
     fn notify(&self, notice: String) {
         if is_new(&mut lock(&self.notices), &notice) {
             tell(notice);
@@ -267,6 +280,7 @@ impl<'a> Clusters<'a> {
     }
 }
 
+/// Returns whether a notice is new, and remembers it if there is room.
 fn is_new(notices: &mut BTreeSet<String>, notice: &str) -> bool {
     if notices.len() < NOTICES_MAX {
         notices.insert(notice.to_owned())

@@ -1,7 +1,10 @@
 //! The ports on which the app finds its clusters.
 //!
-//! This process listens only on free ports. A port that a suite knows by its number belongs to a [`Relay`], because suites
-//! kill whatever process listens there.
+//! This process listens only on free ports. A port that a suite knows by its number belongs to a [`Relay`], because
+//! suites kill whatever process listens there.
+//!
+//! The *main ports* are the RPC and WebSocket ports on which the app expects its cluster: `--rpc-port` and the one
+//! above it, or else 8899 and 8900.
 
 use anyhow::Context as _;
 use std::{
@@ -24,15 +27,16 @@ const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// The ports that stay bound from run to run, so that no other program takes them during a search.
 pub(super) struct Ports {
-    /// The main cluster's gateway listens here.
+    /// The free ports of the gateway that the main ports lead to.
     pub gateway: Listeners,
     /// A validator that the suite starts on one of these replaces the default cluster.
     main: [u16; 2],
-    /// Whether the user chose them. They are then in the app's environment, and are never released.
-    are_named: bool,
-    /// Leads from the main ports to the gateway, while this holds them.
+    /// Whether the user chose the main ports. They are then in the app's environment, and are never released.
+    is_main_user_chosen: bool,
+    /// Forwards the main ports to the gateway. `None` while we do not hold them.
     relay: Option<Arc<Relay>>,
-    /// Has an empty file for each port of a gateway. Only requests to those are tagged.
+    /// Has an empty file for each port that leads to a gateway. The preload adds call sites only to requests for these
+    /// ports.
     directory: PathBuf,
 }
 
@@ -49,11 +53,12 @@ pub(super) fn requested_by(spawn: &Spawn) -> Vec<u16> {
 }
 
 impl Ports {
+    /// Binds the gateway's ports, and the main ports too unless `rpc_port` is 0.
     pub(crate) fn bind(rpc_port: Option<u16>, usual: [u16; 2], scratch: &Path) -> anyhow::Result<Self> {
         let directory = scratch.join("ports");
         std::fs::create_dir_all(&directory)?;
-        let named = rpc_port.filter(|port| *port != 0);
-        let main = match named {
+        let chosen_port = rpc_port.filter(|port| *port != 0);
+        let main = match chosen_port {
             Some(port) => [
                 port,
                 port.checked_add(1)
@@ -64,7 +69,7 @@ impl Ports {
         let mut ports = Self {
             gateway: free_ports(&main)?,
             main,
-            are_named: named.is_some(),
+            is_main_user_chosen: chosen_port.is_some(),
             relay: None,
             directory,
         };
@@ -78,7 +83,7 @@ impl Ports {
 
     /// The RPC and WebSocket URLs for the app's environment.
     pub(crate) fn urls(&self) -> [String; 2] {
-        if self.are_named {
+        if self.is_main_user_chosen {
             [
                 format!("http://{LOCALHOST}:{}", self.main[0]),
                 format!("ws://{LOCALHOST}:{}", self.main[1]),
@@ -100,7 +105,7 @@ impl Ports {
     /// Leaves the usual ports to a suite that expects them to be closed between its validators. Returns whether they
     /// were held.
     pub(crate) fn release_usual(&mut self) -> bool {
-        !self.are_named && self.relay.take().is_some()
+        !self.is_main_user_chosen && self.relay.take().is_some()
     }
 
     /// Maps another job's ports to ours. Either of ours serves both HTTP and WebSocket.
@@ -110,15 +115,17 @@ impl Ports {
         Ok(other.held().into_iter().map(|port| (port, own)).collect())
     }
 
-    pub(crate) fn is_main(&self, spawn: &Spawn) -> bool {
+    /// Whether a validator that the suite starts asks for one of the main ports.
+    pub(crate) fn wants_main_ports(&self, spawn: &Spawn) -> bool {
         requested_by(spawn).iter().any(|port| self.main.contains(port))
     }
 
-    /// Opens the ports of a suite's validator. Returns those for its gateway, and the relays that lead there.
+    /// Opens the ports of a suite's validator. Returns the listeners for its gateway, and the relays that forward the
+    /// requested ports to them.
     pub(crate) fn open(&mut self, spawn: &Spawn) -> anyhow::Result<(Listeners, Vec<Arc<Relay>>)> {
         let mut asked = requested_by(spawn);
         let mut relays = Vec::new();
-        let listeners = if self.is_main(spawn) {
+        let listeners = if self.wants_main_ports(spawn) {
             self.restore()?;
             relays.extend(self.relay.clone());
             self.gateway.try_clone()?
@@ -132,6 +139,7 @@ impl Ports {
         };
         self.publish(&[asked.clone(), listeners.ports()].concat())?;
 
+        // The main ports may have a relay already. All other requested ports share a new one.
         if !relays.is_empty() {
             asked.retain(|port| !self.main.contains(port));
         }
@@ -141,11 +149,12 @@ impl Ports {
         Ok((listeners, relays))
     }
 
-    /// Fails only for ports that the user named. A suite that reads its environment does not need the usual ones.
+    /// Starts the relay on the main ports. A port in use is an error only if the user chose it, because a suite that
+    /// reads its environment does not need the usual ones.
     fn hold_main(&mut self) -> anyhow::Result<()> {
         match Relay::open(LOCALHOST, &self.main, &self.gateway.ports()) {
             Ok(relay) => self.relay = Some(Arc::new(relay)),
-            Err(error) if self.are_named => return Err(error),
+            Err(error) if self.is_main_user_chosen => return Err(error),
             Err(_) => {
                 self.relay = None;
                 tell(format_args!(
@@ -167,6 +176,7 @@ impl Ports {
         ports
     }
 
+    /// Tells the preload that these ports lead to a gateway.
     fn publish(&self, ports: &[u16]) -> anyhow::Result<()> {
         for port in ports {
             std::fs::write(self.directory.join(port.to_string()), "").context("cannot create a temporary file")?;
@@ -178,6 +188,7 @@ impl Ports {
 /// Free ports for a gateway, other than those that its relay is about to bind.
 fn free_ports(avoided: &[u16]) -> anyhow::Result<Listeners> {
     let mut listeners = Listeners::bind(LOCALHOST, 0, None)?;
+    // The first ports stay bound during the second attempt, so it cannot pick them again.
     if listeners.ports().iter().any(|port| avoided.contains(port)) {
         listeners = Listeners::bind(LOCALHOST, 0, None)?;
     }

@@ -1,4 +1,12 @@
 //! The clusters of one run. Each has a thread that starts it, waits for its end, and reads its chain.
+//!
+//! - The *default cluster* is the one that the runner provides, on the *main ports*, which the app's environment leads
+//!   to.
+//! - A *stand-in* is our replacement for `solana-test-validator` or `surfpool`. When the suite starts one, it connects
+//!   to the run and sends a `Spawn` request, and the run starts a cluster with the suite's flags. If that cluster asks
+//!   for the main ports, it replaces the default cluster.
+//! - A *lease* is a cluster's exclusive claim to its ports and ledger. It is over once the suite has stopped that
+//!   cluster.
 
 use super::{
     App, Clusters, Lifetime, POLL_INTERVAL, flags,
@@ -48,11 +56,13 @@ const WARNINGS_MAX: usize = 10_000;
 pub(super) struct Seen {
     pub record: Option<Record>,
     pub warnings: Vec<Warning>,
+    /// Whether a cluster that got requests has a leader whose block can be abandoned.
     pub can_fork: bool,
+    /// How the suite got its clusters in this run alone.
     pub usage: ClusterUsage,
     /// Whether a cluster did not keep up with the runner's short slots.
     pub has_starved: bool,
-    /// Whether it stalled so badly that the app is stopped, and the run is repeated with longer slots.
+    /// Whether a cluster stalled so badly that the app must be stopped, and the run repeated with longer slots.
     has_stalled: bool,
     /// The longest slot time of a cluster that got requests.
     pub slot_time: Option<Duration>,
@@ -71,21 +81,48 @@ pub(super) struct ClusterUsage {
     pub uses_default: bool,
 }
 
+impl ClusterUsage {
+    pub(super) const fn include(&mut self, other: Self) {
+        self.spawns |= other.spawns;
+        self.replaces_default |= other.replaces_default;
+        self.uses_default |= other.uses_default;
+    }
+
+    /// Whether a suite that has behaved like this gets the default cluster from the start of its next run. Otherwise
+    /// that cluster starts only if a client waits for it.
+    const fn expects_default(self) -> bool {
+        if self.replaces_default {
+            return false;
+        }
+        self.uses_default || !self.spawns
+    }
+}
+
 impl Seen {
+    /// Adds the record and the warnings of a cluster that has ended.
     fn add(&mut self, mut record: Record) {
         if self.warnings.len() < WARNINGS_MAX {
             self.warnings.extend(warnings::find(&record));
         } else {
             record.is_complete = false;
         }
-        match &mut self.record {
-            Some(earlier) if record.events.is_empty() => earlier.is_complete &= record.is_complete,
-            Some(earlier) if !earlier.events.is_empty() || !earlier.is_complete => earlier.append(record),
-            _ => self.record = Some(record),
+
+        let Some(earlier) = &mut self.record else {
+            self.record = Some(record);
+            return;
+        };
+        // Appending shifts timestamps and forgets abandoned slots, so we avoid it if either cluster went unused.
+        if record.events.is_empty() {
+            earlier.is_complete &= record.is_complete;
+        } else if earlier.events.is_empty() && earlier.is_complete {
+            *earlier = record;
+        } else {
+            earlier.append(record);
         }
     }
 }
 
+/// One attempt to run the app, shared by the threads of its clusters.
 pub(super) struct Run<'a> {
     clusters: &'a Clusters<'a>,
     plan: &'a Plan,
@@ -94,6 +131,7 @@ pub(super) struct Run<'a> {
     leases: Leases,
     ledgers: Mutex<Ledgers>,
     seen: Mutex<Seen>,
+    /// Set when the app has ended, which stops all clusters.
     end: Interrupt,
 }
 
@@ -126,24 +164,20 @@ impl<'a> Run<'a> {
         lock(&self.clusters.ports).gateway.drop_clients();
 
         let run = &self;
-        let usage = self.clusters.usage;
         let ending = std::thread::scope(|scope| {
             let _end = EndOnDrop(&run.end);
-            if !usage.replaces_default && (usage.uses_default || !usage.spawns) {
-                let (ready, is_ready) = sync_channel(1);
-                let held = run.lease_default()?;
-                scope.spawn(move || run.host_default(&held, &|_| ready.send(()).unwrap_or_default()));
+            if run.clusters.earlier_usage.expects_default() {
+                let (ready_sender, ready) = sync_channel(1);
+                let guard = run.lease_default()?;
+                scope.spawn(move || run.host_default(&guard, &|_| ready_sender.send(()).unwrap_or_default()));
+
                 // An instant chain starts while the app loads. Its ports are open, so an early request only waits.
-                ensure!(run.speed == Speed::Instant || is_ready.recv().is_ok(), "interrupted");
+                if run.speed != Speed::Instant {
+                    ensure!(ready.recv().is_ok(), "interrupted");
+                }
             }
             scope.spawn(|| run.listen(scope));
-            app(&run.clusters.environment, &|| {
-                let seen = lock(&run.seen);
-                // The app has used the default cluster in place of the validator that it turns out to start.
-                let has_used_wrong_cluster =
-                    seen.usage.replaces_default && seen.usage.uses_default && !usage.replaces_default;
-                seen.has_stalled || has_used_wrong_cluster
-            })
+            app(&run.clusters.environment, &|| run.must_repeat())
         });
 
         let mut seen = std::mem::take(&mut *lock(&self.seen));
@@ -154,9 +188,18 @@ impl<'a> Run<'a> {
         Ok((ending?, seen))
     }
 
+    /// Whether this attempt is going to be repeated whatever its result, so that the app can be stopped now.
+    fn must_repeat(&self) -> bool {
+        let seen = lock(&self.seen);
+        // The app has used the default cluster in place of the validator that it turns out to start.
+        let is_newly_replaced = seen.usage.replaces_default && !self.clusters.earlier_usage.replaces_default;
+        let has_used_wrong_cluster = is_newly_replaced && seen.usage.uses_default;
+        seen.has_stalled || has_used_wrong_cluster
+    }
+
     /// Starts a cluster for each stand-in, and the default cluster if a client is waiting for it.
     fn listen<'scope>(&'scope self, scope: &'scope Scope<'scope, '_>) {
-        let mut last_idle = Instant::now();
+        let mut waiting_since = Instant::now();
         loop {
             // This is read first, so that a stand-in that connected before the end is still served.
             let has_ended = self.end.is_asked();
@@ -172,24 +215,25 @@ impl<'a> Run<'a> {
                 return;
             }
 
-            let expects_spawn = self.clusters.usage.replaces_default || lock(&self.seen).usage.replaces_default;
+            let expects_spawn = self.clusters.earlier_usage.replaces_default || lock(&self.seen).usage.replaces_default;
             if !self.has_unserved_client() {
-                last_idle = Instant::now();
-            } else if (!expects_spawn || last_idle.elapsed() > SPAWN_WAIT)
-                && let Ok(held) = self.lease_default()
+                waiting_since = Instant::now();
+            } else if (!expects_spawn || waiting_since.elapsed() > SPAWN_WAIT)
+                && let Ok(guard) = self.lease_default()
             {
-                scope.spawn(move || self.host_default(&held, &|_| ()));
+                scope.spawn(move || self.host_default(&guard, &|_| ()));
             }
             std::thread::sleep(POLL_INTERVAL);
         }
     }
 
+    /// Whether a client has connected to the main ports while no cluster serves them.
     fn has_unserved_client(&self) -> bool {
-        if self.leases.any(|lease| lease.is_main) || self.clusters.interrupt.is_asked() {
+        if self.leases.any(|lease| lease.has_main_ports) || self.clusters.interrupt.is_asked() {
             return false;
         }
         if lock(&self.seen).error.is_some() {
-            // The app fails now instead of at its time limit.
+            // The run has failed already. Without its connections, the app ends now instead of at its time limit.
             lock(&self.clusters.ports).gateway.drop_clients();
             return false;
         }
@@ -198,8 +242,8 @@ impl<'a> Run<'a> {
 
     fn lease_default(&self) -> anyhow::Result<LeaseGuard<'_>> {
         self.leases.take(Lease {
-            is_default: true,
-            is_main: true,
+            is_default_cluster: true,
+            has_main_ports: true,
             ..Lease::default()
         })
     }
@@ -208,31 +252,35 @@ impl<'a> Run<'a> {
         lease.is_over() || self.end.is_asked() || self.clusters.interrupt.is_asked()
     }
 
-    fn host_default(&self, held: &LeaseGuard<'_>, on_ready: &dyn Fn(&Cluster)) {
-        if let Err(error) = self.try_default(&held.lease, on_ready)
-            && !self.is_canceled(&held.lease)
+    /// The default cluster's thread. Its error becomes the run's, unless the cluster was told to stop anyway.
+    fn host_default(&self, guard: &LeaseGuard<'_>, on_ready: &dyn Fn(&Cluster)) {
+        if let Err(error) = self.start_and_serve_default(&guard.lease, on_ready)
+            && !self.is_canceled(&guard.lease)
         {
             lock(&self.seen).error.get_or_insert(error);
         }
     }
 
     /// Starts the default cluster, with longer slots each time, until the machine keeps up. Then serves it.
-    fn try_default(&self, lease: &Arc<Lease>, on_ready: &dyn Fn(&Cluster)) -> anyhow::Result<()> {
+    fn start_and_serve_default(&self, lease: &Arc<Lease>, on_ready: &dyn Fn(&Cluster)) -> anyhow::Result<()> {
         loop {
             let mut flags = self.clusters.default_flags.clone();
             let slot_ms = self.slot_ms()?;
-            let instant_slot = self.complete(&mut flags, slot_ms)?;
+            let instant_slot_time = self.add_runner_flags(&mut flags, slot_ms)?;
             let ledger = lock(&self.ledgers).create()?;
             let mut localnet = self.start(&flags, ledger.path(), None, lease)?;
 
             let cluster = Cluster::read(&localnet.layout.cluster())?;
-            if self.speed != Speed::RealTime || lock(&self.clusters.pace).accepts(&cluster, self.clusters.interrupt) {
+            // Only a real-time run is measured.
+            let keeps_up =
+                self.speed != Speed::RealTime || lock(&self.clusters.pace).accepts(&cluster, self.clusters.interrupt);
+            if keeps_up {
                 let listeners = lock(&self.clusters.ports).gateway.try_clone()?;
                 let started = Started {
                     localnet: &mut localnet,
                     listeners,
                     slot_ms,
-                    instant_slot,
+                    instant_slot_time,
                 };
                 return self.serve(started, lease, on_ready);
             }
@@ -241,7 +289,7 @@ impl<'a> Run<'a> {
 
     /// The runner's slot time for this run, unless the user chose one.
     fn slot_ms(&self) -> anyhow::Result<Option<u64>> {
-        let least = if self.plan.needs_mainnet_pace() {
+        let slot_ms_min = if self.plan.needs_mainnet_pace() {
             mainnet::slot_time()?.as_millis() as u64
         } else {
             0
@@ -249,24 +297,26 @@ impl<'a> Run<'a> {
         Ok(self
             .speed
             .slot_ms(lock(&self.clusters.pace).slot_ms())
-            .map(|slot_ms| slot_ms.max(least)))
+            .map(|slot_ms| slot_ms.max(slot_ms_min)))
     }
 
-    /// Adds this run's choices for a new genesis. If blocks are made on demand, returns the time that each stands for.
-    fn complete(&self, flags: &mut FlagLine, slot_ms: Option<u64>) -> anyhow::Result<Option<Duration>> {
+    /// Adds this run's choices to the flags of a new genesis. If the gateway can make blocks on demand, returns the
+    /// time that each stands for.
+    fn add_runner_flags(&self, flags: &mut FlagLine, slot_ms: Option<u64>) -> anyhow::Result<Option<Duration>> {
         let differences = &self.clusters.differences;
-        flags::complete(flags, slot_ms, mainnet::lifetime(differences)?.unwrap_or(self.lifetime))?;
-        let instant_slot = shortcuts::add_flags(flags, self.speed, self.plan)?;
-        mainnet::add_flags(flags, differences, instant_slot)?;
-        Ok(instant_slot)
+        flags::set_timing(flags, slot_ms, mainnet::lifetime(differences)?.unwrap_or(self.lifetime))?;
+        let instant_slot_time = shortcuts::add_flags(flags, self.speed, self.plan)?;
+        mainnet::add_flags(flags, differences, instant_slot_time)?;
+        Ok(instant_slot_time)
     }
 
+    /// Serves a stand-in's request. For a start, this returns only when the new cluster has ended.
     fn respond(&self, stream: &UnixStream) -> anyhow::Result<()> {
         stream.set_nonblocking(false)?;
         stream.set_read_timeout(Some(REQUEST_WAIT))?;
         match Request::read(stream) {
             Some(Request::Start(spawn)) => self.host_spawn(&spawn, stream).inspect_err(|error| {
-                // Suites often discard the validator's output.
+                // Suites often discard the validator's output, so the user is told too.
                 self.clusters
                     .notify(format!("the suite's {} did not start: {error:#}", spawn.program));
             }),
@@ -274,7 +324,7 @@ impl<'a> Run<'a> {
                 let has_port = |lease: &Lease| port.is_none_or(|port| lease.ports.contains(&port));
                 let was_running = self
                     .leases
-                    .end(|lease| !lease.is_default && lease.ledger == ledger && has_port(lease));
+                    .end(|lease| !lease.is_default_cluster && lease.ledger == ledger && has_port(lease));
                 ensure!(was_running, "the suite has no such validator running");
                 Ok(())
             }
@@ -282,37 +332,40 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Takes the lease for a validator that the suite starts, and runs its cluster to the end.
     fn host_spawn(&self, spawn: &Spawn, stream: &UnixStream) -> anyhow::Result<()> {
-        let is_main = lock(&self.clusters.ports).is_main(spawn);
+        let has_main_ports = lock(&self.clusters.ports).wants_main_ports(spawn);
         lock(&self.seen).usage.spawns = true;
-        if is_main {
+        if has_main_ports {
             lock(&self.seen).usage.replaces_default = true;
             lock(&self.clusters.ports).release_usual();
         }
 
+        // The lease ends with the stand-in's connection, except for a daemon, whose stand-in exits once it is ready.
         stream.set_nonblocking(true)?;
-        let owner = if spawn.is_daemon {
+        let stand_in = if spawn.is_daemon {
             None
         } else {
             Some(stream.try_clone()?)
         };
-        let held = self.leases.take(Lease {
-            is_main,
+        let guard = self.leases.take(Lease {
+            has_main_ports,
             ports: ports::requested_by(spawn),
             ledger: spawn.ledger.clone(),
-            owner,
+            stand_in,
             ..Lease::default()
         })?;
-        if self.is_canceled(&held.lease) {
+        if self.is_canceled(&guard.lease) {
             return Ok(());
         }
 
         // A validator that the suite has stopped in the meantime has not failed.
-        let hosted = self.try_spawn(spawn, &held.lease, stream);
-        if self.is_canceled(&held.lease) { Ok(()) } else { hosted }
+        let hosted = self.start_and_serve_spawn(spawn, &guard.lease, stream);
+        if self.is_canceled(&guard.lease) { Ok(()) } else { hosted }
     }
 
-    fn try_spawn(&self, spawn: &Spawn, lease: &Arc<Lease>, stream: &UnixStream) -> anyhow::Result<()> {
+    /// Starts a localnet with the suite's flags, tells the stand-in its URLs, and serves it.
+    fn start_and_serve_spawn(&self, spawn: &Spawn, lease: &Arc<Lease>, stream: &UnixStream) -> anyhow::Result<()> {
         let mut notify = |notice| self.clusters.notify(notice);
         let mut flags = flags::combine(&spawn.flags, &self.clusters.user_flags, &mut notify)?;
         let listeners = self.bind(spawn, lease)?;
@@ -323,13 +376,13 @@ impl<'a> Run<'a> {
 
         // A ledger that resumes keeps the settings of its genesis.
         let mut slot_ms = None;
-        let mut instant_slot = None;
+        let mut instant_slot_time = None;
         if !continues(&Layout::new(ledger.path())) {
             if flags::allows_short_slots(&flags)? {
                 slot_ms = self.slot_ms()?;
             }
             flags::fit_cluster_to_slots(&mut flags, &mut notify)?;
-            instant_slot = self.complete(&mut flags, slot_ms)?;
+            instant_slot_time = self.add_runner_flags(&mut flags, slot_ms)?;
         }
         let mut localnet = self.start(&flags, ledger.path(), Some(spawn), lease)?;
 
@@ -355,10 +408,11 @@ impl<'a> Run<'a> {
             localnet: &mut localnet,
             listeners,
             slot_ms,
-            instant_slot,
+            instant_slot_time,
         };
         self.serve(started, lease, &on_ready)?;
 
+        // The suite may restart its validator on the same ledger later in this run.
         if spawn.ledger.is_some() && !self.end.is_asked() {
             localnet.close();
             lock(&self.ledgers).keep(ledger);
@@ -366,6 +420,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
+    /// Opens the ports of a suite's validator, retrying for [`REBIND_WAIT`], and hands their relays to the lease.
     fn bind(&self, spawn: &Spawn, lease: &Lease) -> anyhow::Result<Listeners> {
         let deadline = Instant::now() + REBIND_WAIT;
         loop {
@@ -379,6 +434,7 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Starts a localnet process, waits until it is ready, and prints its notices.
     fn start(
         &self,
         flags: &FlagLine,
@@ -387,11 +443,11 @@ impl<'a> Run<'a> {
         lease: &Lease,
     ) -> anyhow::Result<HostedLocalnet> {
         let mut command = HostedLocalnet::command(flags, self.plan.lags().len(), spawn)?;
-        // It must outlive the app's processes, but not the scratch directory.
+        // The localnet must outlive the app's processes, but not the scratch directory.
         command
             .env_remove(sundog_localnet::process_group::MARKER)
             .env(scratch::MARKER, &self.clusters.scratch);
-        // It is killed at the end, and would lose its last traces, so this process writes them.
+        // The localnet is killed at the end and would lose its last traces, so this process writes them.
         if std::env::var_os(TRACE_VARIABLE).is_some() {
             command.env_remove(TRACE_VARIABLE);
         }
@@ -415,7 +471,7 @@ impl<'a> Run<'a> {
             localnet,
             listeners,
             slot_ms,
-            instant_slot,
+            instant_slot_time,
         } = started;
         let watched = Arc::clone(lease);
         let listeners = listeners.closed_when(move || watched.is_over());
@@ -423,7 +479,7 @@ impl<'a> Run<'a> {
         let gateway = open_gateway(&localnet.layout, listeners, self.plan.clone(), Output::Record)?;
         let is_real_time = self.speed == Speed::RealTime;
         if !is_real_time {
-            gateway.allow_skips(instant_slot);
+            gateway.allow_skips(instant_slot_time);
         }
 
         let collecting = self.clusters.start_collecting(&localnet.layout)?;
@@ -446,9 +502,10 @@ impl<'a> Run<'a> {
             seen.error.get_or_insert(error);
         }
         seen.has_starved |= watched_slot_ms.is_some_and(|slot_ms| progress.is_starved(slot_ms, &record.faults()));
-        if !record.events.is_empty() {
+        let was_used = !record.events.is_empty();
+        if was_used {
             seen.can_fork |= can_fork;
-            seen.usage.uses_default |= lease.is_default;
+            seen.usage.uses_default |= lease.is_default_cluster;
             // Slots that only this run's faults need must not lengthen the time limits of later runs.
             if is_real_time && !self.plan.needs_mainnet_pace() {
                 seen.slot_time = seen.slot_time.max(localnet.slot_time());
@@ -488,5 +545,5 @@ struct Started<'a> {
     /// Its slot time, if the runner chose it.
     slot_ms: Option<u64>,
     /// Its slot time, if the gateway can make its blocks on demand.
-    instant_slot: Option<Duration>,
+    instant_slot_time: Option<Duration>,
 }

@@ -1,28 +1,36 @@
 //! The flags that make a run quick, and those that its faults need.
+//!
+//! The quickest cluster is an *instant chain*: a localnet with `--instant` and `--cheatcodes`. It confirms a
+//! transaction within milliseconds, and the gateway can make it produce blocks on demand to skip the time that the app
+//! only waits.
 
+use super::flags::BLOCKHASH_BLOCKS;
 use crate::pace::SHORTEST_SLOT_MS;
 use std::time::Duration;
 use sundog_gateway::{fault::Kind, plan::Plan};
 use sundog_localnet::FlagLine;
 
-/// How often an instant chain makes a block that nobody has asked for. The shortest slots take an eighth of a core.
+/// The slot time of an idle instant chain. With the shortest slots, it would use an eighth of a core.
 const IDLE_SLOT_MS: u64 = 200;
 
 /// What a run may do to save time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Speed {
+    /// The full cluster, and no time is skipped.
     #[default]
     RealTime,
-    /// Real slots, on as few validators as the faults allow. The app's idle time is skipped once its transaction has expired.
+    /// Real slots, on as few validators as the faults allow. The app's idle time is skipped once its transaction has
+    /// expired.
     Skipping,
     /// One validator that confirms at once, and whose chain is moved through the app's idle time.
     Instant,
 }
 
 impl Speed {
-    /// The slot time to use in place of the one that the usual cluster keeps up with.
-    pub(super) fn slot_ms(self, usual: Option<u64>) -> Option<u64> {
-        usual.map(|slot_ms| {
+    /// The slot time for this speed, given the one that the full cluster keeps up with. Both are `None` if the user
+    /// chose the slot time.
+    pub(super) fn slot_ms(self, full_cluster_slot_ms: Option<u64>) -> Option<u64> {
+        full_cluster_slot_ms.map(|slot_ms| {
             if self == Self::Instant {
                 SHORTEST_SLOT_MS
             } else {
@@ -32,43 +40,62 @@ impl Speed {
     }
 }
 
-/// Adds to the flags of a new genesis. If the gateway can make blocks on demand, returns the time that each stands for.
+/// Adds the flags that the run's speed and faults need to those of a new genesis. If the result is an instant chain,
+/// returns the time that each of its on-demand blocks stands for.
 pub(super) fn add_flags(flags: &mut FlagLine, speed: Speed, plan: &Plan) -> anyhow::Result<Option<Duration>> {
-    // Such chains may refuse cheatcodes.
+    // A cluster with Agave nodes or older rules may refuse cheatcodes, so it is left as it is.
     if flags.has("agave") || !flags.has_default_rules() {
         return Ok(None);
     }
 
-    let needs_leaders = plan.kinds().iter().any(|kind| matches!(kind, Kind::Fork | Kind::Skip));
-    if speed == Speed::Skipping && !needs_leaders {
-        flags.merge(&FlagLine::parse(&["--validators=1".to_owned()])?);
+    // `--instant` conflicts with `--clock`, and changes the default of `--reads`.
+    if speed == Speed::Instant && !flags.has("clock") && !flags.has("reads") {
+        return try_instant_chain(flags, plan);
     }
 
-    let is_instant = speed == Speed::Instant && !flags.has("clock") && !flags.has("reads");
-    let words: &[&str] = if is_instant {
-        &["--cheatcodes", "--instant", "--validators=1"]
-    } else if plan.kinds().contains(&Kind::FailOnChain) && !flags.has("cheatcodes") && !flags.has("fork") {
-        &["--cheatcodes", "--reads=strict"]
-    } else {
+    let kinds = plan.kinds();
+    let needs_several_leaders = kinds.contains(&Kind::Fork) || kinds.contains(&Kind::Skip);
+    if speed == Speed::Skipping && !needs_several_leaders {
+        add_unless_conflicting(flags, &["--validators=1"])?;
+    }
+
+    // The gateway uses cheatcodes to make a transaction fail.
+    if kinds.contains(&Kind::FailOnChain) && !flags.has("cheatcodes") && !flags.has("fork") {
+        add_unless_conflicting(flags, &["--cheatcodes", "--reads=strict"])?;
+    }
+    Ok(None)
+}
+
+/// Asks for an instant chain, and returns the time that each of its on-demand blocks stands for. `None` if the existing
+/// flags conflict with `--instant`.
+fn try_instant_chain(flags: &mut FlagLine, plan: &Plan) -> anyhow::Result<Option<Duration>> {
+    // By default, an instant chain's blockhashes outlast every test. That is kept only if the user or the suite asked
+    // for `--instant`.
+    let was_already_instant = flags.has("instant");
+    if !was_already_instant && !flags.has("blockhash-blocks") {
+        flags.set("blockhash-blocks", BLOCKHASH_BLOCKS);
+    }
+
+    add_unless_conflicting(flags, &["--cheatcodes", "--instant", "--validators=1"])?;
+    let was_instant_refused = !flags.has("instant");
+    if was_instant_refused {
         return Ok(None);
-    };
-
-    // Otherwise an instant chain's blockhashes would outlast every test.
-    if is_instant && !flags.has("instant") && !flags.has("blockhash-blocks") {
-        flags.set("blockhash-blocks", 150);
-    }
-    let words: Vec<String> = words.iter().map(ToString::to_string).collect();
-    flags.merge(&FlagLine::parse(&words)?);
-    if !is_instant || !flags.has("instant") {
-        return Ok(None);
     }
 
-    // Longer idle slots save CPU, but a lag is counted in slots and would grow with them.
+    // Longer idle slots save CPU. A lagging node rules them out, because its lag is counted in slots and would grow.
     let slot_time = flags.slot_time()?;
-    if slot_time == Duration::from_millis(SHORTEST_SLOT_MS) && flags.has("slot-ms") && plan.lags().is_empty() {
+    let has_shortest_slots = slot_time == Duration::from_millis(SHORTEST_SLOT_MS) && flags.has("slot-ms");
+    if has_shortest_slots && plan.lags().is_empty() {
         flags.set("slot-ms", IDLE_SLOT_MS);
     }
     Ok(Some(slot_time))
+}
+
+/// Adds each of these flags, except for those that conflict with a choice of the user or the suite.
+fn add_unless_conflicting(flags: &mut FlagLine, words: &[&str]) -> anyhow::Result<()> {
+    let words: Vec<String> = words.iter().map(ToString::to_string).collect();
+    flags.merge(&FlagLine::parse(&words)?);
+    Ok(())
 }
 
 #[cfg(test)]

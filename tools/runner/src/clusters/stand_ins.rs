@@ -1,4 +1,7 @@
 //! Puts our `solana-test-validator` and `surfpool` on the app's `PATH`.
+//!
+//! These *stand-ins* run no validator themselves. Each connects to the runner's socket, and asks it for a cluster with
+//! the suite's flags.
 
 use std::{
     fs::{self, Permissions},
@@ -11,7 +14,7 @@ use std::{
 use sundog_localnet::stand_in::{PROGRAMS, SOCKET};
 use sundog_terminal::invocation::quoted;
 
-/// A stand-in creates this file first.
+/// The file that a stand-in's script creates before anything else, unless it is called for help, its version or `stop`.
 const STARTED: &str = "validator-started";
 
 /// Whether the suite has started a validator, even if it killed that before it could connect.

@@ -9,7 +9,7 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
         blocks.push(format!("**The comparison is incomplete:** {}", escaped(why)));
     }
 
-    let compares_gates = findings.file.is_none();
+    let compares_gates = findings.other_build.is_none();
     let mut rows = Vec::new();
     for cause in findings.comparison.causes.iter().take(CAUSES_SHOWN) {
         let changes: Vec<_> = changes(&cause.transactions[0])
@@ -20,7 +20,7 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
             cause.instructions.join(", "),
             cause.transactions.len().to_string(),
             changes.join("; "),
-            findings.place(cause).unwrap_or_default(),
+            findings.location(cause).unwrap_or_default(),
         ];
         if compares_gates {
             row.push(cause.gates.join(", "));
@@ -64,7 +64,7 @@ fn table(heads: &[&str], rows: Vec<Vec<String>>) -> Option<String> {
     Some(lines.join("\n"))
 }
 
-/// An account's data must not end a cell, or become a link or a tag.
+/// Escapes Markdown, so that an account's data cannot end a cell, or become a link or a tag.
 fn escaped(text: &str) -> String {
     let letters: Vec<_> = printable(text).chars().collect();
     let mut escaped = String::new();

@@ -28,6 +28,7 @@ use sundog_terminal::{invocation::meant, say, say_json, tell};
 use sundog_types::{Pubkey, lock};
 use words::Findings;
 
+/// The exit code if a result changed, or compute units grew by too much.
 const CHANGED: u8 = 1;
 /// The largest account.
 const PROGRAM_BYTES_MAX: u64 = 10 << 20;
@@ -86,7 +87,7 @@ fn percent(text: &str) -> Result<f64, &'static str> {
 /// Runs `sundog compare`.
 pub fn compare(args: &CompareArgs) -> ExitCode {
     exit_code_of(|interrupt| {
-        // A bad file must not cost a whole run.
+        // Read the file first, so that a bad one does not cost a whole run.
         let build = match &args.program {
             Some(path) => Some(read_build(path, args.program_id)?),
             None => None,
@@ -95,7 +96,7 @@ pub fn compare(args: &CompareArgs) -> ExitCode {
 
         let findings = Findings {
             comparison: &comparison,
-            file: args.program.as_deref(),
+            other_build: args.program.as_deref(),
             limit: args.max_growth,
         };
         let over_limit = findings.over_limit();

@@ -16,7 +16,7 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
         let count = counted(cause.transactions.len(), "transaction");
         let first = &cause.transactions[0];
         let place = findings
-            .place(cause)
+            .location(cause)
             .map(|place| format!(" at {place}"))
             .unwrap_or_default();
         lines.extend([

@@ -6,15 +6,16 @@ use sundog_reports::queries::text::counted;
 
 /// The causes that a report lists. The JSON has them all.
 pub(crate) const CAUSES_SHOWN: usize = 20;
-/// The same for the accounts of a transaction.
+/// How many changed accounts of a transaction a report lists.
 const ACCOUNTS_SHOWN: usize = 4;
-/// The same for the characters of return data.
+/// How many characters of return data a report shows.
 const RETURNED_SHOWN: usize = 130;
 
+/// A comparison, with the arguments that its report depends on.
 pub(crate) struct Findings<'a> {
     pub comparison: &'a Comparison,
-    /// The other build, unless gates were compared.
-    pub file: Option<&'a Path>,
+    /// The file of `--program`. `None` if feature gates were compared.
+    pub other_build: Option<&'a Path>,
     /// The allowed growth of compute units, in percent.
     pub limit: Option<f64>,
 }
@@ -27,7 +28,7 @@ impl<'a> Findings<'a> {
             program,
             ..
         } = self.comparison;
-        let change = match (self.file, program) {
+        let change = match (self.other_build, program) {
             (Some(file), Some(program)) => format!("from {} to the suite's build of {}", file.display(), program.name),
             (Some(file), None) => format!("from {} to the suite's build", file.display()),
             (None, _) => "under the upcoming feature gates".to_owned(),
@@ -42,6 +43,7 @@ impl<'a> Findings<'a> {
         self.limit.is_some_and(|limit| units.growth_max > limit)
     }
 
+    /// The instructions whose compute units grew by more than the limit.
     pub(crate) fn over_limit(&self) -> Vec<&'a str> {
         let over = self.comparison.units.iter().filter(|units| self.is_over_limit(units));
         over.map(|units| units.instruction.as_str()).collect()
@@ -74,7 +76,8 @@ impl<'a> Findings<'a> {
         rows
     }
 
-    pub(crate) fn place(&self, cause: &Cause) -> Option<String> {
+    /// Where a cause is in the program: its file and line, or else its function or address.
+    pub(crate) fn location(&self, cause: &Cause) -> Option<String> {
         let location = cause.location.as_ref()?;
         let place = match (&location.file, location.line) {
             (Some(file), Some(line)) => format!("{file}:{line}"),
@@ -85,7 +88,7 @@ impl<'a> Findings<'a> {
             ),
         };
         if location.is_before
-            && let Some(other_build) = self.file
+            && let Some(other_build) = self.other_build
         {
             return Some(format!("{place} of {}", other_build.display()));
         }

@@ -62,7 +62,7 @@ pub fn coverage(args: &CoverageArgs) -> ExitCode {
             .report
             .as_deref()
             .map_or_else(|| workspace.target().join("coverage"), meant);
-        // A bad path must not cost a whole run.
+        // Check the paths first, so that a bad one does not cost a whole run.
         files::make_directory(&directory)?;
         files::check_replaceable(&[directory.join(PAGE_FILE), directory.join(LCOV_FILE)], PAGE_TITLE)?;
 
@@ -90,9 +90,9 @@ pub fn coverage(args: &CoverageArgs) -> ExitCode {
             }
         };
         let mut code = 0;
-        for (objected, why) in objections {
+        for (objection_code, why) in objections {
             tell(format_args!("error: {why}"));
-            code = objected.max(code);
+            code = objection_code.max(code);
         }
         if let Some(why) = &ending.failure {
             tell(format_args!("error: the tests failed ({why})"));
@@ -103,7 +103,8 @@ pub fn coverage(args: &CoverageArgs) -> ExitCode {
 }
 
 fn measure(args: &CoverageArgs, workspace: &Workspace, interrupt: &Interrupt) -> anyhow::Result<(Ending, Coverage)> {
-    // A long suite must not run before the user hears of this. It is no error, since the tests may build the programs.
+    // Warn about unmeasurable programs before a long suite runs. They are not an error yet, since the tests may build
+    // them again.
     let survey = Survey::of(workspace);
     for (name, why) in &survey.unmeasurable {
         tell(without_controls(&format!(
@@ -121,7 +122,8 @@ fn measure(args: &CoverageArgs, workspace: &Workspace, interrupt: &Interrupt) ->
     Ok((ending, collector.finish()))
 }
 
-/// Even an empty result is written, so that CI never uploads that of an earlier run.
+/// Writes the HTML and LCOV reports. Even an empty result is written, so that CI never uploads the reports of an
+/// earlier run.
 fn write_files(directory: &Path, coverage: &Coverage) -> anyhow::Result<()> {
     files::make_directory(directory)?;
     files::write_whole(&directory.join(PAGE_FILE), page::render(coverage).as_bytes())?;

@@ -58,20 +58,21 @@ impl SuiteArgs {
         debugging::builds_for(&paths)
     }
 
-    /// Runs the tests. With `keeps_stdout`, they print to standard error.
+    /// Runs the tests, and collects what their clusters execute. `prints_to_stderr` keeps standard output free for a report.
     pub(crate) fn run(
         &self,
-        keeps_stdout: bool,
+        prints_to_stderr: bool,
         interrupt: &Interrupt,
         prepare: &mut Prepare<'_>,
     ) -> anyhow::Result<(Ending, Collector)> {
-        self.collect(Executions::Clusters, keeps_stdout, interrupt, prepare)
+        self.collect(Executions::Clusters, prints_to_stderr, interrupt, prepare)
     }
 
+    /// Like [`Self::run`], with a choice of where the executions come from.
     pub(super) fn collect(
         &self,
         executions: Executions,
-        keeps_stdout: bool,
+        prints_to_stderr: bool,
         interrupt: &Interrupt,
         prepare: &mut Prepare<'_>,
     ) -> anyhow::Result<(Ending, Collector)> {
@@ -89,7 +90,7 @@ impl SuiteArgs {
         let collector = clusters.collect_quietly();
 
         let limit = Duration::from_secs(self.timeout.unwrap_or(TIMEOUT_SECONDS_MAX));
-        let output: &mut dyn Write = if keeps_stdout {
+        let output: &mut dyn Write = if prints_to_stderr {
             &mut io::stderr()
         } else {
             &mut io::stdout()

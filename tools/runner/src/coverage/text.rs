@@ -6,9 +6,9 @@ use sundog_debug::coverage::{BranchShare, Coverage, Share};
 use sundog_reports::queries::text::counted;
 use sundog_terminal::table::{Column, Table};
 
-/// The stretches of a file that its row names. The page has them all.
+/// How many ranges of lines that never ran are listed for a file. The HTML report has them all.
 const STRETCHES_SHOWN: usize = 6;
-/// The lines with an untaken branch that are quoted. The page has them all.
+/// How many lines with an untaken branch are quoted. The HTML report has them all.
 const PARTIAL_SHOWN: usize = 20;
 /// The rest of a quoted line is cut off.
 const QUOTE_CHARS_MAX: usize = 80;

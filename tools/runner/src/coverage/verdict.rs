@@ -45,7 +45,7 @@ pub(crate) fn missing_result(coverage: &Coverage, build_command: &str) -> Option
 }
 
 impl Thresholds {
-    /// One for each threshold that is missed or cannot be checked.
+    /// An error for each threshold that is missed or cannot be checked.
     pub(crate) fn objections(&self, coverage: &Coverage) -> Vec<CheckFailure> {
         let lines = coverage.share();
         let branches = coverage.branch_share();

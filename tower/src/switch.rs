@@ -33,7 +33,7 @@ pub enum Switch {
 }
 
 /// The arguments of [`check`].
-pub struct SwitchQuery<'a> {
+pub struct Question<'a> {
     /// The parent of every known block above the root.
     pub parents: &'a dyn Fn(Slot) -> Option<Slot>,
     /// This node's root.
@@ -61,8 +61,8 @@ pub struct SwitchQuery<'a> {
 /// Checks whether more than [`THRESHOLD`] of the stake is locked out of our last vote's fork, so that we may leave it
 /// for the candidate: Agave's `check_switch_threshold`.
 #[must_use]
-pub fn check(query: &SwitchQuery<'_>) -> Switch {
-    let SwitchQuery {
+pub fn check(query: &Question<'_>) -> Switch {
+    let Question {
         root,
         last_vote,
         candidate,
@@ -120,7 +120,7 @@ pub fn check(query: &SwitchQuery<'_>) -> Switch {
 
 /// The ancestors of the last vote and of the candidate.
 struct Ancestors<'a> {
-    query: &'a SwitchQuery<'a>,
+    query: &'a Question<'a>,
     of_last_vote: Fork,
     of_candidate: Fork,
     /// The results of [`Self::is_valid_switching_proof_vote`], because many validators vote for the same few blocks.
@@ -128,7 +128,7 @@ struct Ancestors<'a> {
 }
 
 impl<'a> Ancestors<'a> {
-    fn new(query: &'a SwitchQuery<'a>) -> Self {
+    fn new(query: &'a Question<'a>) -> Self {
         let parent_of = query.parents;
         let ancestors_of = |slot| Fork(successors(parent_of(slot), |&slot| parent_of(slot)).collect());
 

@@ -89,7 +89,7 @@ fn check_switch(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Switch 
         _ => None,
     };
 
-    switch::check(&switch::SwitchQuery {
+    switch::check(&switch::Question {
         parents: &forks.parents(),
         root: forks.root(),
         last_vote: last_vote.slot,

@@ -3,7 +3,7 @@
 use super::vectors::{index, list, load, number, numbered, slot};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_tower::switch::{Interval, Switch, SwitchQuery, check};
+use sundog_tower::switch::{Interval, Question, Switch, check};
 use sundog_types::{Pubkey, Slot};
 
 fn decided(value: &Value) -> Switch {
@@ -58,7 +58,7 @@ fn answer(scenario: &Value) -> Switch {
     let last_vote = slot(&scenario["last_voted_slot"]);
     let invalid = scenario["invalid_candidate"].as_u64().map(Slot::new);
     let duplicate = invalid.filter(|&i| i == last_vote || under(last_vote).any(|slot| slot == i));
-    check(&SwitchQuery {
+    check(&Question {
         parents: &parent,
         root: slot(&scenario["root"]),
         last_vote,

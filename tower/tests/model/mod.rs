@@ -12,7 +12,7 @@ mod world;
 
 use rules::{Answer, View, after, until};
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_tower::switch::{self, Interval, Switch, SwitchQuery};
+use sundog_tower::switch::{self, Interval, Question, Switch};
 use sundog_tower::{Abstain, Lockouts, Tower};
 use sundog_types::{Pubkey, Slot};
 use world::{History, Tree, trees};
@@ -81,7 +81,7 @@ fn switch(view: &View<'_>, last: usize, to: usize) -> Switch {
             .filter(|&block| block > 0)?;
         Some(slot(tree.parents[block]))
     };
-    switch::check(&SwitchQuery {
+    switch::check(&Question {
         parents: &parents,
         root: slot(0),
         last_vote: slot(last),

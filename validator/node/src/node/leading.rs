@@ -20,7 +20,7 @@ impl Node {
                     self.clock
                         .start_at(ClockAnchor { slot, at: self.now }, limit, slot_time);
                     self.turbine(sundog_turbine::Input::Tip(slot));
-                    self.announce_new_origin();
+                    self.announce_new_anchor();
                 }
                 LeaderStep::CatchUp(slots) => {
                     self.clock.catch_up(slots);
@@ -82,11 +82,11 @@ impl Node {
         if continuity != Continuity::InStep {
             self.produce(Produce::StopRecorder);
         }
-        self.announce_new_origin();
+        self.announce_new_anchor();
     }
 
     /// Tells Gulf Stream that the clock has a new anchor, and so may have jumped past our slots.
-    fn announce_new_origin(&mut self) {
+    fn announce_new_anchor(&mut self) {
         self.announce_leaders(self.clock_slot(self.now));
         self.gulfstream(sundog_gulfstream::Input::ForwardLeftovers);
     }

@@ -53,13 +53,13 @@ pub(super) struct Deadlines<'a> {
 
 /// What the clock stands still for.
 #[derive(Clone, Copy)]
-enum WritePurpose {
+enum Awaited {
     /// A job of this node on the slot's block. The wait ends when the job does.
     OwnWork(Slot),
     Leader(Slot),
 }
 
-impl WritePurpose {
+impl Awaited {
     const fn slot(self) -> Slot {
         let (Self::OwnWork(slot) | Self::Leader(slot)) = self;
         slot
@@ -128,7 +128,7 @@ impl SlowBlocks {
         let due = (deadlines.slot_end)(awaited.slot())?;
         let overdue = view.now.since(due);
         let mut waited = running.min(overdue);
-        if let WritePurpose::Leader(slot) = awaited
+        if let Awaited::Leader(slot) = awaited
             && !waited.is_zero()
         {
             let budget = self.budget(slot, deadlines.slot_time, view);
@@ -142,9 +142,9 @@ impl SlowBlocks {
         }
 
         let reason = match awaited {
-            WritePurpose::OwnWork(slot) => Reason::OwnWork(slot),
-            WritePurpose::Leader(slot) if view.config.timing.shares_machine => Reason::Leader(slot),
-            WritePurpose::Leader(_) => Reason::LateStake,
+            Awaited::OwnWork(slot) => Reason::OwnWork(slot),
+            Awaited::Leader(slot) if view.config.timing.shares_machine => Reason::Leader(slot),
+            Awaited::Leader(_) => Reason::LateStake,
         };
         let time = std::mem::take(&mut self.unapplied);
         Some(Wait { reason, time })
@@ -186,9 +186,9 @@ impl SlowBlocks {
     }
 
     /// The block that the clock should wait for once it is overdue, if there is one.
-    fn awaited(&self, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<WritePurpose> {
+    fn awaited(&self, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<Awaited> {
         if let Some(slot) = view.producing {
-            return Some(WritePurpose::OwnWork(slot));
+            return Some(Awaited::OwnWork(slot));
         }
         if view.config.timing.shares_machine {
             return self.block_in_progress(deadlines, view);
@@ -199,16 +199,16 @@ impl SlowBlocks {
         if view.leaders.leader(slot) == Some(view.config.identity) {
             None
         } else {
-            Some(WritePurpose::Leader(slot))
+            Some(Awaited::Leader(slot))
         }
     }
 
     /// The block on the tip that somebody on this machine is working on.
-    fn block_in_progress(&self, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<WritePurpose> {
+    fn block_in_progress(&self, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<Awaited> {
         // The next leader cannot begin before it has replayed the tip.
         let mut awaited = None;
         if !view.now.reached(self.others_busy_until) {
-            awaited = Some(WritePurpose::Leader(deadlines.open));
+            awaited = Some(Awaited::Leader(deadlines.open));
         }
 
         for (slot, block) in view.forks.above(deadlines.tip).take(BLOCKS_SEARCHED) {
@@ -216,11 +216,11 @@ impl SlowBlocks {
                 Block::Replaying(block) if block.parent != deadlines.tip => {}
                 // The block was skipped, and the next leader is probably running the same work.
                 Block::Replaying(block) if block.is_running() && slot < deadlines.open => {
-                    return Some(WritePurpose::OwnWork(deadlines.open));
+                    return Some(Awaited::OwnWork(deadlines.open));
                 }
                 Block::Replaying(_) if (deadlines.slot_end)(slot).is_none() => {}
-                Block::Replaying(block) if block.is_running() => return Some(WritePurpose::OwnWork(slot)),
-                Block::Replaying(_) => awaited = Some(WritePurpose::Leader(slot)),
+                Block::Replaying(block) if block.is_running() => return Some(Awaited::OwnWork(slot)),
+                Block::Replaying(_) => awaited = Some(Awaited::Leader(slot)),
                 Block::Frozen(_) | Block::Deferred(_) | Block::Dead => {}
             }
         }

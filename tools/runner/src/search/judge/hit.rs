@@ -439,7 +439,7 @@ impl FaultedCall<'_, '_> {
 
         // No wording excuses a failure on valid data after the app has seen its transaction confirmed.
         let missed_own_write = is_valid_data(self.cause) && self.saw_commitment(signature, Commitment::Confirmed);
-        if missed_own_write || self.call.result.is_some_and(claim::is_denial) {
+        if missed_own_write || self.call.result.is_some_and(claim::is_typed_denial) {
             FailureKind::Denial
         } else if !self.call.has_failed()
             && let Some((Change::Wording, change)) = self.change()

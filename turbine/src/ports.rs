@@ -48,7 +48,9 @@ impl EpochInfo {
 #[derive(Debug)]
 pub enum Input {
     /// A datagram that arrived through Turbine, over QUIC or UDP. A shred is authenticated by its leader's signature.
-    /// The sender selects a share of the verification queue, and shows whether the shred bypassed the tree.
+    ///
+    /// The verification queue is divided among senders, and the shred counts against the share of `from`. If `from` is
+    /// the authenticated leader of the slot, the shred has bypassed the tree.
     Shred { bytes: Bytes, from: Sender },
     /// The data shreds of a block that bulk sync fetched from a peer and verified. They are assembled and stored, but
     /// never retransmitted.
@@ -90,19 +92,24 @@ pub enum Input {
     Announced { from: Pubkey, slots: Vec<Slot> },
     /// Slots to repair first, most important first: parents that replay lacks, slots that were voted for.
     Wanted(Vec<Slot>),
-    /// Purge a slot and repair it again. Whichever block arrives is accepted, unless it is known to have lost.
+    /// Purge a slot and repair it again. Any block is accepted, unless an earlier [`Input::Choose`] rules it out.
     Forget(Slot),
     /// Ask a sample of peers for the bank hashes of a slot and its ancestors. If over half of them agree, the result
     /// comes as [`Effect::Ancestors`]; otherwise nothing comes.
     RequestAncestorHashes(Slot),
-    /// The cluster has duplicate-confirmed a different block from the one that we hold. Purge ours, and accept only the
-    /// confirmed one for as long as the slot is above the root.
+    /// Purge a slot, and set which of its duplicate blocks to accept for as long as it is above the root. A block has
+    /// *lost* if we dumped it because the cluster duplicate-confirmed a different one.
+    ///
+    /// | `block_id` | `lost` | accepted from now on |
+    /// |---|---|---|
+    /// | `Some` | any | only that block |
+    /// | `None` | `Some` | any block but that one and the recent ones that lost before it |
+    /// | `None` | `None` | any block: earlier restrictions are lifted |
     Choose {
         slot: Slot,
-        /// The Merkle root of the confirmed block's last FEC set. If `None`, any block that has not lost is accepted.
-        /// If `lost` is `None` too, any block at all is.
+        /// The id of the block to accept, if it is known: the Merkle root of its last FEC set.
         block_id: Option<Hash>,
-        /// The id of the block that lost, if it was complete.
+        /// The id of the block that lost, if we had all of it.
         lost: Option<Hash>,
         /// Whether to repair the slot. Otherwise it is assembled only if it arrives.
         fetch: bool,

@@ -99,7 +99,8 @@ impl Clock {
         self.tip.send_modify(|tip| tip.is_released = true);
     }
 
-    pub(crate) fn is_released(&self) -> bool {
+    /// Whether the clock is released, so that a wait may have returned early.
+    pub(crate) fn has_app_ended(&self) -> bool {
         self.tip.borrow().is_released
     }
 

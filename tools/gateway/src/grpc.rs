@@ -58,7 +58,8 @@ struct Streams {
 }
 
 impl Streams {
-    async fn serve(&self, mut app: TcpStream) -> Option<()> {
+    /// Relays one connection and records it. The app's connection closes when this returns.
+    async fn serve(&self, mut app: TcpStream) {
         let Shared {
             clock,
             journal,
@@ -68,7 +69,10 @@ impl Streams {
             ..
         } = &*self.shared;
         let began = clock.stamp();
-        let position = lock(positions).next_in_run(GRPC)?;
+        // A plan names this connection by its position among the run's requests. Only a malformed request has none.
+        let Some(position) = lock(positions).next_in_run(GRPC) else {
+            return;
+        };
         let fault = lock(selector).select(plan, &position, &Target::default());
         let mut event = Box::new(Event {
             began,
@@ -83,12 +87,14 @@ impl Streams {
         let fault = fault.filter(|fault| fault.kind == Kind::StreamDrop);
         let Some((fault, _permit)) = fault.zip(self.shared.try_fault_permit()) else {
             journal.add(Traffic::Grpc(event)).await;
-            return self.relay(&mut app).await;
+            self.relay(&mut app).await;
+            return;
         };
 
-        // The fault counts only if the connection lasts until we drop it.
+        // We drop the connection by cancelling the relay at the deadline. The fault does not count if the connection
+        // closes first, or if the app ends, which cuts every wait short.
         let is_dropped = tokio::select! {
-            () = clock.reach(clock.deadline(WORKING_BLOCKS)) => !clock.is_released(),
+            () = clock.reach(clock.deadline(WORKING_BLOCKS)) => !clock.has_app_ended(),
             _ = self.relay(&mut app) => false,
         };
         if is_dropped {
@@ -98,7 +104,6 @@ impl Streams {
             event.ended = clock.stamp();
         }
         journal.add(Traffic::Grpc(event)).await;
-        Some(())
     }
 
     /// Copies bytes until both ends have closed.

@@ -51,7 +51,12 @@ pub(crate) struct Shared {
 
 impl Shared {
     /// Gives a call its position among the app's requests, notes that in the exchange, and returns the call's fault.
-    pub(crate) fn fault_for(&self, call: &Call, target: &Target, exchange: &mut Exchange) -> Option<Fault> {
+    pub(crate) fn count_and_select_fault(
+        &self,
+        call: &Call,
+        target: &Target,
+        exchange: &mut Exchange,
+    ) -> Option<Fault> {
         // Airdrops are set-up, so their confirmations get neither a position nor a fault.
         if self.setup.confirms_airdrop(call) {
             return None;

@@ -1,7 +1,8 @@
 //! Decides how a JSON-RPC request is served: as test code, as a cheat or airdrop, or as the product's with a fault.
 //!
 //! The *product* is the code that the tests call. A request's *position*, such as "the second `getBalance` after the
-//! third transaction", is how a plan names it.
+//! third transaction", is how a plan names it. A plan's *scope* says which requests can get a fault: all of them, only
+//! the product's, or only the product's in certain tests.
 
 use super::{
     injection::{self, Injection},
@@ -89,11 +90,12 @@ impl ParsedRequest {
             }
         }
 
-        // The request still takes up a position, so that the product's positions are the same without a scope.
+        // Test code is outside the scope, so this only counts the request. Counting it gives the product's requests the
+        // same positions as under a plan whose scope is all requests.
         if let Some(call) = &self.counted_call
             && !self.has_cheat_or_airdrop()
         {
-            let fault = shared.fault_for(call, &Target::default(), &mut self.relay.exchange);
+            let fault = shared.count_and_select_fault(call, &Target::default(), &mut self.relay.exchange);
             assert!(fault.is_none(), "test code is only counted");
         }
 
@@ -163,9 +165,12 @@ impl ParsedRequest {
     /// Counts the request, and returns its fault.
     async fn select_fault(&mut self, call: &Call) -> Option<Fault> {
         let target = self.target(call).await;
-        let fault = self.shared.fault_for(call, &target, &mut self.relay.exchange)?;
+        let fault = self
+            .shared
+            .count_and_select_fault(call, &target, &mut self.relay.exchange)?;
 
-        // These faults hide that a send took effect, but a plan may name any batch by its position.
+        // These two faults hide that a send took effect. A plan names a batch only by its position, so it may assign
+        // one of them to a batch without a send. Such a batch gets no fault.
         let needs_send = matches!(fault.kind, Kind::LostResponse | Kind::GatewayTimeout);
         if needs_send && self.relay.is_batch() && !target.member_is_send.contains(&true) {
             return None;
@@ -222,14 +227,15 @@ impl ParsedRequest {
             landing::await_price(shared, &accounts, deadline);
             Some(account)
         };
-        let Some(account) = self.shared.blocking(congest).await else {
+        let Some(congested_account) = self.shared.blocking(congest).await else {
             return;
         };
 
-        // The fault is normally recorded with the send. If the app has ended, that send is not going to come.
-        if self.shared.clock.is_released() {
+        // The fault is normally recorded with the send. If the app has ended, that send is not going to come, so record
+        // the fault with this fee query. The detail of a congestion is the account that it congested, if any.
+        if self.shared.clock.has_app_ended() {
             self.relay.exchange.fault = Some(fault);
-            self.relay.exchange.detail = account;
+            self.relay.exchange.detail = congested_account;
         }
     }
 

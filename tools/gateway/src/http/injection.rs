@@ -58,7 +58,7 @@ impl<'a> Injection<'a> {
             }
             // The fault did not happen. It stays on record if the app has ended, because the time spent preparing the
             // fault may be why the app gave up.
-            if !shared.clock.is_released() {
+            if !shared.clock.has_app_ended() {
                 injection.relay.exchange.fault = None;
             }
         }

@@ -96,7 +96,7 @@ impl Relay {
 
     /// Hands the finished exchange to the journal.
     pub(crate) async fn record(mut self) {
-        if self.fault_permit.is_some() && (self.app_connection.is_closed() || self.shared.clock.is_released()) {
+        if self.fault_permit.is_some() && (self.app_connection.is_closed() || self.shared.clock.has_app_ended()) {
             self.exchange.withhold(Outcome::Abandoned);
         }
         self.exchange.ended = self.shared.clock.stamp();

@@ -105,7 +105,7 @@ pub(crate) fn fill_fee_history(shared: &Arc<Shared>) {
 /// Waits until the median fee of congested accounts is their price, or until the deadline.
 pub(crate) fn await_price(shared: &Shared, accounts: &[String], deadline: Instant) {
     while lacks_price(&shared.pool, accounts, MEDIAN_PERCENT)
-        && !shared.clock.is_released()
+        && !shared.clock.has_app_ended()
         && Instant::now() < deadline
     {
         std::thread::sleep(2 * POLL_INTERVAL);

@@ -54,7 +54,7 @@ pub(crate) fn accept_unrooted(shared: &Arc<Shared>, call: &Call) -> Option<Strin
     let shared = Arc::clone(shared);
     let message = transaction.message;
     let try_submit = move |shared: &Arc<Shared>| {
-        let may_land = shared.clock.is_released() || unrooted_table(&shared.pool, &message).is_none();
+        let may_land = shared.clock.has_app_ended() || unrooted_table(&shared.pool, &message).is_none();
         may_land && submit(&shared.pool, shared.pool.primary, &params).is_some()
     };
     tokio::spawn(async move {

@@ -2,6 +2,9 @@
 //!
 //! As on a provider, one node serves a WebSocket for its whole life. If the plan has forks, that is the node which
 //! forks, so `processed` subscriptions report the abandoned block, and the others stall until the node is back.
+//!
+//! A fault that drops or silences WebSockets breaks only the *exposed* ones, which the code under test uses. An outage
+//! follows, during which a WebSocket has to wait before it is exposed.
 
 mod exempt;
 mod pacer;
@@ -41,10 +44,10 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, 
     let Ok(response) = create_response_with_body(&request, Body::empty) else {
         return error_response(StatusCode::BAD_REQUEST);
     };
-    // If faults can hit any request, they can break this WebSocket from the start. Under a narrower scope, that has to
-    // wait for a subscription which shows that the code under test uses it.
+    // If faults can hit any request, this WebSocket is exposed from the start. Otherwise the relay exposes it later,
+    // once a subscription shows that the code under test uses it.
     let breakage = if shared.plan.scope == Scope::Everything {
-        Some(shared.sockets.expose(&shared.clock).await)
+        Some(shared.sockets.expose_after_outage(&shared.clock).await)
     } else {
         None
     };
@@ -59,7 +62,7 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, 
     let upgraded = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
         let Ok(upgraded) = upgraded.await else { return };
-        // The node closes WebSockets that are idle.
+        // A full port evicts its longest idle connection. Exempt this one: closing idle WebSockets is the node's job.
         let _busy = permit.mark_busy();
         let config = config
             .max_message_size(Some(REQUEST_BYTES_MAX))

@@ -195,13 +195,13 @@ impl SocketRelay {
             has_socket: is_working,
             ..Target::default()
         };
-        let fault = self.shared.fault_for(call, &target, request);
+        let fault = self.shared.count_and_select_fault(call, &target, request);
         if !is_working {
             return None;
         }
 
         if !is_exempt && self.breakage.is_none() {
-            self.breakage = Some(self.shared.sockets.expose(&self.shared.clock).await);
+            self.breakage = Some(self.shared.sockets.expose_after_outage(&self.shared.clock).await);
         }
         fault.filter(|fault| fault.kind.applies_to(&fault.trigger))
     }
@@ -256,7 +256,7 @@ async fn inject_if_kind(shared: &Arc<Shared>, call: &Call, request: &mut Exchang
         .blocking(move |shared| landing::inject_chain_fault(shared, &call, kind, length))
         .await
         .flatten();
-    if request.detail.is_none() && !shared.clock.is_released() {
+    if request.detail.is_none() && !shared.clock.has_app_ended() {
         request.fault = None;
     }
 }

@@ -32,7 +32,7 @@ impl Sockets {
     }
 
     /// Waits for the end of an outage, and then exposes a WebSocket to faults.
-    pub(super) async fn expose(&self, clock: &Clock) -> watch::Receiver<Option<Kind>> {
+    pub(super) async fn expose_after_outage(&self, clock: &Clock) -> watch::Receiver<Option<Kind>> {
         clock.reach(self.reopen_height.load(Ordering::Relaxed)).await;
         self.breakage.subscribe()
     }

@@ -5,6 +5,9 @@
 //!
 //! The *main ports* are the RPC and WebSocket ports on which the app expects its cluster: `--rpc-port` and the one
 //! above it, or else 8899 and 8900.
+//!
+//! The *preload* is our code inside the app's test runner. It adds a *call site* to each RPC request, which tells the
+//! gateway what code made it. A *job* is one worker of a search. Jobs run in parallel, each with its own [`Ports`].
 
 use anyhow::Context as _;
 use std::{
@@ -35,8 +38,7 @@ pub(super) struct Ports {
     is_main_user_chosen: bool,
     /// Forwards the main ports to the gateway. `None` while we do not hold them.
     relay: Option<Arc<Relay>>,
-    /// Has an empty file for each port that leads to a gateway. The preload adds call sites only to requests for these
-    /// ports.
+    /// Has an empty file for each port that leads to a gateway. The preload leaves requests to any other port alone.
     directory: PathBuf,
 }
 
@@ -108,7 +110,8 @@ impl Ports {
         !self.is_main_user_chosen && self.relay.take().is_some()
     }
 
-    /// Maps another job's ports to ours. Either of ours serves both HTTP and WebSocket.
+    /// Maps the ports of the first job, `other`, to ours, because a suite that hard-codes them must still reach the
+    /// cluster of the job that runs it. One port of ours is enough, since each serves both HTTP and WebSocket.
     pub(crate) fn redirects_from(&self, other: &Self) -> anyhow::Result<BTreeMap<u16, u16>> {
         self.publish(&other.held())?;
         let own = self.gateway.ports()[0];
@@ -123,28 +126,30 @@ impl Ports {
     /// Opens the ports of a suite's validator. Returns the listeners for its gateway, and the relays that forward the
     /// requested ports to them.
     pub(crate) fn open(&mut self, spawn: &Spawn) -> anyhow::Result<(Listeners, Vec<Arc<Relay>>)> {
-        let mut asked = requested_by(spawn);
-        let mut relays = Vec::new();
+        let mut ports_to_relay = requested_by(spawn);
+        let mut main_relay = None;
         let listeners = if self.wants_main_ports(spawn) {
             self.restore()?;
-            relays.extend(self.relay.clone());
+            main_relay = self.relay.clone();
             self.gateway.try_clone()?
         } else if spawn.rpc_port == 0 {
             // No script knows a free port by its number, so this one needs no relay.
-            asked.clear();
+            ports_to_relay.clear();
             let own = Listeners::bind(spawn.ip, 0, spawn.websocket_port)?;
-            own.with_ports(spawn.ip, &own.ports())?
+            with_ipv6_loopback(&own, spawn.ip)?
         } else {
-            free_ports(&asked)?
+            free_ports(&ports_to_relay)?
         };
-        self.publish(&[asked.clone(), listeners.ports()].concat())?;
+        self.publish(&[ports_to_relay.clone(), listeners.ports()].concat())?;
 
         // The main ports may have a relay already. All other requested ports share a new one.
-        if !relays.is_empty() {
-            asked.retain(|port| !self.main.contains(port));
+        let mut relays = Vec::new();
+        if let Some(main_relay) = main_relay {
+            relays.push(main_relay);
+            ports_to_relay.retain(|port| !self.main.contains(port));
         }
-        if !asked.is_empty() {
-            relays.push(Arc::new(Relay::open(spawn.ip, &asked, &listeners.ports())?));
+        if !ports_to_relay.is_empty() {
+            relays.push(Arc::new(Relay::open(spawn.ip, &ports_to_relay, &listeners.ports())?));
         }
         Ok((listeners, relays))
     }
@@ -193,7 +198,12 @@ fn free_ports(avoided: &[u16]) -> anyhow::Result<Listeners> {
         listeners = Listeners::bind(LOCALHOST, 0, None)?;
     }
     // The URLs have an IPv4 address, so they work even if ::1 is taken.
-    Ok(listeners.with_ports(LOCALHOST, &listeners.ports()).unwrap_or(listeners))
+    Ok(with_ipv6_loopback(&listeners, LOCALHOST).unwrap_or(listeners))
+}
+
+/// Binds the same ports on `::1` too if `ip` serves `localhost`, because Node may resolve that name to `::1`.
+fn with_ipv6_loopback(listeners: &Listeners, ip: IpAddr) -> anyhow::Result<Listeners> {
+    listeners.with_ports(ip, &listeners.ports())
 }
 
 #[cfg(test)]

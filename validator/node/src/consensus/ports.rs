@@ -52,7 +52,7 @@ pub(crate) enum Effect {
     Rooted(Slot),
     Finalized(Slot),
     /// Take the leader schedules from this bank, although it is not rooted yet.
-    FixSchedule(Arc<Bank>),
+    ExtendSchedule(Arc<Bank>),
     /// The slot at the anchor of the slot clock begins again now.
     RestartClock,
     Produce(producer::Input),

@@ -97,7 +97,7 @@ impl Node {
             E::Rooted(slot) => self.update_roots(Roots::Rooted(slot)),
             E::Finalized(slot) => self.update_roots(Roots::Finalized(slot)),
             E::RestartClock => self.clock.restart(self.now),
-            E::FixSchedule(bank) => self.route_roots(roots::Effect::Rooted(bank)),
+            E::ExtendSchedule(bank) => self.route_roots(roots::Effect::Rooted(bank)),
             E::Produce(input) => self.produce(input),
             E::Replay(input) => self.replay(input),
             E::Rejected(slot) => self.blame_sync_peer(slot),

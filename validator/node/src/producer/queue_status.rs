@@ -25,7 +25,7 @@ pub(crate) struct QueueStatus {
 impl QueueStatus {
     pub(super) const fn block_ended(&mut self, now: Now, block: &WorkingBlock) {
         self.last_block_ended = now;
-        self.was_last_block_full = !block.left.is_empty();
+        self.was_last_block_full = overflow_count(block) > 0;
     }
 
     pub(crate) fn report(&self, block: Option<&WorkingBlock>, pool: &Gulfstream) -> LeaderQueue {
@@ -35,10 +35,13 @@ impl QueueStatus {
         };
         let Some(block) = block else { return queue };
 
-        // Views are published early in a slot, when only the previous block can show that blocks are full.
-        let is_full = !block.left.is_empty() || (self.was_last_block_full && self.reason == QueueReason::Executing);
+        // The node publishes this report early in a slot, before the block has had time to fill up. So while the block
+        // is executing transactions, it counts as full if the previous one was.
+        let overflow = overflow_count(block);
+        let is_expected_to_fill = self.was_last_block_full && self.reason == QueueReason::Executing;
+        let is_full = overflow > 0 || is_expected_to_fill;
         queue.reason = if is_full { QueueReason::BlockFull } else { self.reason };
-        queue.waiting += block.left.len();
+        queue.waiting += overflow;
         queue.leads_in_slots = Some(0);
         queue
     }
@@ -57,4 +60,9 @@ impl QueueStatus {
         );
         Some(Hold::new(Cause::TransactionsWaiting, text))
     }
+}
+
+/// How many transactions exceeded the block's cost limits, and wait for the next block.
+const fn overflow_count(block: &WorkingBlock) -> usize {
+    block.left.len()
 }

@@ -34,6 +34,12 @@ const TRANSFER_COMPUTE_UNITS: u32 = 10_000;
 const VOTE_INDEX: u8 = 31;
 /// The offset of the third byte of a shred's slot (protocol/turbine.md#headers).
 const SLOT_BYTE: usize = 67;
+/// How much of a shred a forged duplicate proof carries. A whole shred would not fit in its gossip packet.
+const PROOF_FRAGMENT_BYTES: usize = 400;
+/// Agave's type byte for a coding shred, for a field of a duplicate proof that is no longer used.
+const CODING_SHRED_TYPE: u8 = 0x5a;
+/// How many CRDS indexes a node has for chunks of duplicate proofs. Gossip rejects a higher index.
+const PROOF_INDEXES: u64 = 512;
 
 #[derive(Default)]
 pub(super) struct Flooder {
@@ -141,11 +147,13 @@ impl Forger<'_> {
             return None;
         }
 
-        let transfer = |lamports| {
+        let transfer = |number: u64| {
+            // Transferring the packet's number gives each transaction its own signature, so none is a duplicate.
+            let lamports = number;
             let mut instructions = payments::budget(TRANSFER_COMPUTE_UNITS, flood.price.into()).to_vec();
             if flood.with == Flood::Programs {
                 instructions = payments::budget(5 * TRANSFER_COMPUTE_UNITS, flood.price.into()).to_vec();
-                instructions.extend(super::malformed::deployment(&me, lamports));
+                instructions.extend(super::malformed::deployment(&me, number));
             }
             instructions.push(solana_system_interface::instruction::transfer(&me, &me, lamports));
             if flood.with == Flood::Heavy {
@@ -198,24 +206,22 @@ impl Forger<'_> {
                 self.push(peer, CrdsData::ContactInfo(Box::new(contact)), &fake_node)
             }
             Flood::Proofs => {
-                // A part of a shred, which proves nothing, under numbers that may not fit each other.
-                let fragment = &self.shred[..self.shred.len().min(400)];
+                // A part of a shred proves nothing. The chunk's count and index cycle at different rates, so some
+                // chunks are well-formed, and others have an index that is not below their count.
+                let fragment = &self.shred[..self.shred.len().min(PROOF_FRAGMENT_BYTES)];
                 let proof = sundog_turbine::window::duplicate_proof::encode(fragment, &[]).to_vec();
                 let chunk = DuplicateShred {
                     from: config.identity,
                     wallclock,
                     slot: slot.get(),
                     unused_index: 0,
-                    unused_type: 0x5a,
+                    unused_type: CODING_SHRED_TYPE,
                     num_chunks: (number % 4) as u8,
                     chunk_index: (number % 3) as u8,
                     chunk: proof,
                 };
-                self.push(
-                    peer,
-                    CrdsData::DuplicateShred((number % 512) as u16, chunk),
-                    &*config.signer,
-                )
+                let crds_index = (number % PROOF_INDEXES) as u16;
+                self.push(peer, CrdsData::DuplicateShred(crds_index, chunk), &*config.signer)
             }
             Flood::Repair => {
                 let request = Request {
@@ -266,8 +272,14 @@ impl Forger<'_> {
             .keys()
             .filter(|account| Some(**account) != config.vote_account())
             .collect();
+        if others.is_empty() {
+            return None;
+        }
+
+        // The accounts take turns, with two votes each: one in gossip and one to a leader.
+        let turn = number as usize / 2;
         let vote = VoteOnWire {
-            vote_account: *others[(number as usize / 2).checked_rem(others.len())?],
+            vote_account: *others[turn % others.len()],
             slots: vec![(self.bank.slot().get() + slots_ahead, 1)],
             root: None,
             hash: self.bank.hash(),

@@ -95,11 +95,12 @@ fn isolate<'b>(
             break;
         }
         let Some(trial) = attempt(&[difference])? else { break };
+        let tests_in_run = trial.results.tests.len();
         for id in unexplained.extract_if(.., |id| has_broken(&trial, id)) {
             broken.push(BrokenTest {
                 difference,
                 test: id,
-                trial: trial.part(id, trial.results.tests.len()),
+                trial: trial.part(id, tests_in_run),
             });
         }
     }
@@ -125,17 +126,7 @@ impl Breakage {
             Difference::Consensus => "accept `finalized` wherever `confirmed` will do, and expect no vote transactions",
             Difference::BlockhashLifetime => "fetch the blockhash just before signing, and go by lastValidBlockHeight",
         };
-        let given = &suite.args.localnet;
-        let custom_slot_time = if given.sets_slots {
-            Some(FlagLine::parse(&given.words)?.slot_time()?)
-        } else {
-            None
-        };
-        let cluster = difference.flags(custom_slot_time)?.join(" ");
-        let repeat = suite.args.repeat_line(&format!(
-            "--conditions calm {} {cluster}",
-            suite.whole_suite_flags(test)
-        ));
+        let repeat = reproduction_command(suite, difference, test)?;
         let result = Line::Result(format!("with {}, {detail}", difference.describe()?));
         let cause = Cause::new(test, [result, Line::Fix(fix.to_owned()), repeat]);
         Ok(Self {
@@ -148,6 +139,21 @@ impl Breakage {
     }
 }
 
+/// The command that runs `test` again without faults, on a cluster with this one difference.
+fn reproduction_command(suite: &Suite<'_>, difference: Difference, test: &str) -> anyhow::Result<Line> {
+    let localnet = &suite.args.localnet;
+    let custom_slot_time = if localnet.sets_slots {
+        Some(FlagLine::parse(&localnet.words)?.slot_time()?)
+    } else {
+        None
+    };
+
+    let cluster_flags = difference.flags(custom_slot_time)?.join(" ");
+    let test_flags = suite.whole_suite_flags(test);
+    let flags = format!("--conditions calm {test_flags} {cluster_flags}");
+    Ok(suite.args.repeat_line(&flags))
+}
+
 /// Whether the product or only its test is to blame for a failure, and where.
 struct Blame {
     verdict: Verdict,
@@ -155,13 +161,16 @@ struct Blame {
     detail: String,
 }
 
-/// Blames the product only if a call fails that succeeds in the calm run. A call may rightly return a different value,
-/// such as mainnet's rent.
-fn blame(calm: &Trial, trial: &Trial, id: &str) -> Blame {
-    let [calm_calls, calls] = [calm, trial].map(|run| Call::by_test(run).remove(id).unwrap_or_default());
+/// Blames the product only if a call fails that succeeds in `calm_run`, the search's baseline without faults. A call
+/// may rightly return a different value, such as mainnet's rent.
+fn blame(calm_run: &Trial, trial: &Trial, id: &str) -> Blame {
+    let [calm_calls, calls] = [calm_run, trial].map(|run| Call::by_test(run).remove(id).unwrap_or_default());
     for (index, call) in calls.iter().enumerate() {
-        let has_succeeded = |calm: usize| calm_calls[calm].result.is_some() && !calm_calls[calm].has_failed();
-        if call.has_failed() && Call::counterpart(&calls, index, &calm_calls).is_some_and(has_succeeded) {
+        if call.has_failed()
+            && let Some(calm_index) = Call::counterpart(&calls, index, &calm_calls)
+            && calm_calls[calm_index].result.is_some()
+            && !calm_calls[calm_index].has_failed()
+        {
             let error = call
                 .result
                 .and_then(|result| result.error.as_deref())

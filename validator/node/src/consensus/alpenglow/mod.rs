@@ -37,7 +37,7 @@ use sundog_types::{
     machine::earliest,
 };
 use sundog_votor::{Effect as VotorEffect, EpochRanks, HistoryError, Input as VotorInput, window_of};
-use transport::{DropReason, Transport, nearest_ranks};
+use transport::{DropReason, Transport, ranks_of_slot_or_root};
 
 /// After a whole cluster has restarted, the window that was open is skipped this soon. Its leader may not lead it again.
 const RESUME_TIMEOUT: Duration = Duration::from_millis(50);
@@ -386,7 +386,7 @@ impl Alpenglow {
     /// Notes which slot a validator has reached. The connection authenticates the sender, so the vote counts even in an
     /// epoch whose keys this node does not know yet. That is how a node finds out that it must catch up.
     fn note_vote(&mut self, voter: Pubkey, vote: Vote, chain: &ChainView<'_>) {
-        let ranks = nearest_ranks(&self.votor, vote.slot(), chain);
+        let ranks = ranks_of_slot_or_root(&self.votor, vote.slot(), chain);
         let Some(member) = ranks.and_then(|ranks| ranks.get(ranks.of_node(&voter)?)) else {
             return;
         };

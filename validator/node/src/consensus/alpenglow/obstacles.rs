@@ -1,6 +1,9 @@
 //! Why Alpenglow keeps this node from voting or finalizing.
+//!
+//! A validator votes with its *rank*, which is its index among an epoch's validators. If it has changed its identity
+//! since the ranks were fixed, the new identity is the rank's *successor* (see `successors.rs`).
 
-use super::{Alpenglow, transport::nearest_ranks};
+use super::{Alpenglow, transport::ranks_of_slot_or_root};
 use crate::consensus::{
     chain_view::ChainView,
     cluster_votes::Lag,
@@ -51,32 +54,41 @@ impl Alpenglow {
         obstacles
     }
 
+    /// Why this node has no rank to vote with in the current epoch, unless it is not meant to vote.
     fn vote_account_problem(&self, chain: &ChainView<'_>) -> Option<String> {
         let epoch = self.votor.epoch(self.votor.current())?;
-        if epoch.own.is_some() {
+        let has_usable_rank = epoch.own.is_some();
+        if has_usable_rank {
             return None;
         }
 
         let identity = &chain.config.identity;
         let account = chain.config.active_vote_account(chain.forks.newest_bank());
-        let problem = match (epoch.ranks.of_node(identity), account) {
-            // The rank's votes come from a new identity, or this node is that identity's hot spare.
-            (Some(rank), None) if epoch.ranks.successor(rank).is_some() => return None,
-            (Some(_), None) => "it has stake, but was started without a vote account".to_owned(),
-            (Some(rank), Some(_)) if epoch.ranks.successor(rank) == Some(identity) && !self.startup.has_history => {
-                "it lacks the vote history of its account's previous identity, so it waits for its first epoch; stop \
-                 that identity's node, copy its tower file here, and restart"
-                    .to_owned()
-            }
-            (Some(_), Some(account)) => {
-                format!("none of its authorized voters has the BLS key in its vote account {account}")
-            }
-            (None, Some(account)) => {
+        let Some(rank) = epoch.ranks.of_node(identity) else {
+            // With neither a rank nor a vote account, this node is not meant to vote.
+            return account.map(|account| {
                 format!("its vote account {account} is not admitted, which takes stake, a BLS key and the ticket")
-            }
-            (None, None) => return None,
+            });
         };
-        Some(problem)
+
+        let successor = epoch.ranks.successor(rank);
+        let Some(account) = account else {
+            // The validator has moved to a new identity. Either that one votes in our place, or we are its hot spare.
+            if successor.is_some() {
+                return None;
+            }
+            return Some("it has stake, but was started without a vote account".to_owned());
+        };
+
+        // We have a rank and an account. That leaves the two reasons for which `own_rank` refuses a rank.
+        if successor == Some(identity) && !self.startup.has_history {
+            let problem = "it lacks the vote history of its account's previous identity, so it waits for its first \
+                           epoch; stop that identity's node, copy its tower file here, and restart";
+            return Some(problem.to_owned());
+        }
+        Some(format!(
+            "none of its authorized voters has the BLS key in its vote account {account}"
+        ))
     }
 
     fn invalid_block(&self, timeline: &Timeline) -> Option<Obstacle> {
@@ -97,7 +109,7 @@ impl Alpenglow {
             return None;
         }
 
-        let ranks = nearest_ranks(&self.votor, self.votor.current(), chain)?;
+        let ranks = ranks_of_slot_or_root(&self.votor, self.votor.current(), chain)?;
         let is_heard = |node: &Pubkey| {
             *node == chain.config.identity
                 || self

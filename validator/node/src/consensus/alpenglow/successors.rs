@@ -1,9 +1,11 @@
 //! Lets a validator vote under a new identity before the epoch that names it (protocol/alpenglow.md#key-rotation).
 //!
 //! A vote does not carry its rank, which follows from the sender's identity. Ranks are fixed an epoch ahead, so a
-//! validator that changes its identity would be silent until then. If the cluster needs its stake, that epoch never comes.
+//! validator that changes its identity could not vote until an epoch's ranks name the new one. If the cluster needs
+//! that validator's stake, it never reaches that epoch.
 //!
-//! Its rank therefore also accepts a *successor*: the identity that its vote account names in a replayed block.
+//! A rank therefore also accepts votes from a *successor*: the identity that the rank's vote account names in a
+//! replayed block.
 
 use super::Alpenglow;
 use crate::consensus::{chain_view::ChainView, ports::Out};
@@ -38,11 +40,14 @@ impl Alpenglow {
     /// The rank that this node votes with.
     pub(super) fn own_rank(&self, ranks: &Ranks, chain: &ChainView<'_>) -> Option<Rank> {
         let identity = &chain.config.identity;
+        // This finds the rank whether we are its original identity or its successor.
         let rank = ranks.of_node(identity)?;
         // A rank is of no use without its BLS key.
         self.key_of(ranks, rank, chain)?;
 
-        // The old identity votes until its epochs end. Only its history shows that this node has replaced it.
+        // The old identity may vote with this rank for as long as the ranks name it. If its node is still running, our
+        // votes could conflict with that node's, and the validator would vote twice in a slot. So a successor votes
+        // only if it has the old node's vote history, which shows that it has replaced that node.
         let is_successor = ranks.successor(rank) == Some(identity);
         if is_successor && !self.startup.has_history {
             None
@@ -54,10 +59,12 @@ impl Alpenglow {
 
 /// The ranks with the successors that a bank names, if any is new.
 ///
-/// A successor stays if the block that named it is skipped, because the old identity may have stopped by then.
+/// A successor keeps its rank even if the block that named it is skipped, because the old identity's node may have
+/// stopped by then.
 pub(super) fn with_successors(ranks: &Ranks, bank: &Bank) -> Option<Arc<Ranks>> {
     let mut changed = None;
     for (member, rank) in ranks.members().iter().zip(0..) {
+        // `of_node` matches successors too, so an identity that was added earlier does not count as new.
         if let Some(named) = bank.validator_identity(&member.vote_account)
             && ranks.of_node(&named).is_none()
         {

@@ -97,7 +97,7 @@ impl Transport {
         chain: &ChainView<'_>,
     ) -> Result<Message, DropReason> {
         let message = Message::decode(bytes, chain.config.shred_version).or(Err(DropReason::Malformed))?;
-        let ranks = nearest_ranks(votor, message.slot(), chain).ok_or(DropReason::Unstaked)?;
+        let ranks = ranks_of_slot_or_root(votor, message.slot(), chain).ok_or(DropReason::Unstaked)?;
         let is_admitted = ranks.of_node(&from).is_some() || self.may_be_successor(&from, &message, ranks, chain);
         if !is_admitted || from == chain.config.identity {
             return Err(DropReason::Unstaked);
@@ -272,7 +272,8 @@ impl Transport {
         chain: &ChainView<'_>,
         out: &mut Out,
     ) {
-        let epochs = [0, AHEAD_SLOTS].map(|ahead| nearest_ranks(votor, votor.current().saturating_add(ahead), chain));
+        let epochs =
+            [0, AHEAD_SLOTS].map(|ahead| ranks_of_slot_or_root(votor, votor.current().saturating_add(ahead), chain));
         let is_ranked = |node: &Pubkey| epochs.iter().flatten().any(|ranks| ranks.of_node(node).is_some());
 
         let mut recipients = BTreeMap::new();
@@ -363,7 +364,7 @@ fn take_urgent(messages: &mut Vec<Waiting>, votor: &Votor) -> Vec<Waiting> {
 }
 
 /// The validators of a slot, or those of the root if that slot's are unknown.
-pub(super) fn nearest_ranks<'a>(votor: &'a Votor, slot: Slot, chain: &ChainView<'_>) -> Option<&'a Arc<Ranks>> {
+pub(super) fn ranks_of_slot_or_root<'a>(votor: &'a Votor, slot: Slot, chain: &ChainView<'_>) -> Option<&'a Arc<Ranks>> {
     votor
         .epoch(slot)
         .or_else(|| votor.epoch(chain.forks.root()))
@@ -400,6 +401,6 @@ fn ranks_if_wanted<'a>(
 /// The datagram of a message, if peers would accept it from this node.
 fn datagram(message: &Message, votor: &Votor, chain: &ChainView<'_>) -> Option<Bytes> {
     // Peers drop messages from a node without a rank.
-    nearest_ranks(votor, message.slot(), chain)?.of_node(&chain.config.identity)?;
+    ranks_of_slot_or_root(votor, message.slot(), chain)?.of_node(&chain.config.identity)?;
     Some(message.encode(chain.config.shred_version).into())
 }

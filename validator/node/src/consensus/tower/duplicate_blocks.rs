@@ -1,4 +1,7 @@
 //! Duplicate blocks: gives [`DuplicateRepair`] the evidence, and orders the dumps that it decides on.
+//!
+//! A leader that equivocates makes several *versions* of its slot's block. To *dump* a version is to remove it from the
+//! forks and the ledger, so that repair can fetch the right one.
 
 use crate::{
     consensus::{
@@ -87,7 +90,8 @@ enum Dispute {
 }
 
 pub(crate) struct DuplicateBlocks {
-    pub(crate) versions: DuplicateRepair,
+    /// Decides which of our blocks to dump, and which versions to fetch instead.
+    pub(crate) repair: DuplicateRepair,
     /// The tower soon evicts the votes that show a dispute, so it is kept here.
     disputes: BoundedMap<Slot, Dispute>,
     /// The highest slot that the ledger records as duplicate-confirmed.
@@ -97,18 +101,19 @@ pub(crate) struct DuplicateBlocks {
 impl DuplicateBlocks {
     pub(super) fn new() -> Self {
         Self {
-            versions: DuplicateRepair::default(),
+            repair: DuplicateRepair::default(),
             disputes: BoundedMap::new(SLOTS_MAX, Evict::Highest),
             stored_to: Slot::ZERO,
         }
     }
 
     pub(super) fn set_root(&mut self, root: Slot) {
-        self.versions.set_root(root);
+        self.repair.set_root(root);
         self.disputes.keep_from(&root);
     }
 
-    pub(super) fn proven(&mut self, slot: Slot) {
+    /// Records that the leader of `slot` is proven to have equivocated.
+    pub(super) fn record_duplicate_proof(&mut self, slot: Slot) {
         self.disputes.insert(slot, Dispute::ProvenDuplicate);
     }
 
@@ -123,7 +128,7 @@ impl DuplicateBlocks {
 
     /// More than 52 % of the stake voted for a version of a slot that this node does not have, or that is dead here.
     pub(super) fn other_version(&mut self, slot: Slot, hash: Hash, state: &LocalState<'_>, out: &mut Out) {
-        let action = self.versions.on_duplicate_confirmed(state.chain.now, slot, hash, state);
+        let action = self.repair.on_duplicate_confirmed(state.chain.now, slot, hash, state);
         let remedy = if action.is_some() {
             "; dumping and repairing the slot"
         } else {
@@ -136,11 +141,12 @@ impl DuplicateBlocks {
         }
     }
 
-    /// Replaces the ancestors whose wrong versions hold up blocks that others voted for.
-    pub(super) fn trace(&mut self, voted: &BTreeSet<Slot>, state: &LocalState<'_>, out: &mut Out) {
+    /// Walks from each `voted` block toward the root, and dumps the first block that we have in the wrong version.
+    /// Until that one is replaced, we cannot replay the block that others voted for.
+    pub(super) fn dump_wrong_ancestor(&mut self, voted: &BTreeSet<Slot>, state: &LocalState<'_>, out: &mut Out) {
         for &slot in voted {
-            // The other traces would not see this dump yet, so they wait for the next round.
-            if let Some(action) = self.versions.trace_ancestors(state.chain.now, slot, state) {
+            // Stop at one dump. It is only queued, so a walk from another slot would still see the wrong block.
+            if let Some(action) = self.repair.trace_ancestors(state.chain.now, slot, state) {
                 out.push(Effect::Dump(dump_for(action)));
                 return;
             }
@@ -152,7 +158,7 @@ impl DuplicateBlocks {
         if state.chain.is_syncing {
             return;
         }
-        for slot in self.versions.expire_repairs(state.chain.now, state) {
+        for slot in self.repair.expire_repairs(state.chain.now, state) {
             out.counters().versions_given_up += 1;
             out.turbine(Turbine::Choose {
                 slot,
@@ -174,7 +180,7 @@ impl DuplicateBlocks {
             .map(|(slot, _)| slot)
             .chain(chain.turbine.mixed_from(chain.root.next()))
             .collect_set();
-        if let Some(slot) = self.versions.next_ancestor_request(chain.now, stuck) {
+        if let Some(slot) = self.repair.next_ancestor_request(chain.now, stuck) {
             out.turbine(Turbine::RequestAncestorHashes(slot));
         }
 
@@ -207,7 +213,7 @@ impl DuplicateBlocks {
 
     /// Over half of the peers that were asked agree on the bank hashes from a slot downward.
     pub(super) fn ancestors_agreed(&mut self, hashes: &[(Slot, Hash)], state: &LocalState<'_>, out: &mut Out) {
-        let Some(action) = self.versions.on_ancestor_hashes(state.chain.now, hashes, state) else {
+        let Some(action) = self.repair.on_ancestor_hashes(state.chain.now, hashes, state) else {
             return;
         };
         let (RepairAction::Replace { slot, .. } | RepairAction::Refetch(slot)) = action;
@@ -229,15 +235,20 @@ impl DuplicateBlocks {
         out: &mut Out,
     ) -> bool {
         let turbine = state.chain.turbine;
-        let verdict = self.versions.on_synced_block(state.chain.now, slot, block_id, state);
+        let verdict = self.repair.on_synced_block(state.chain.now, slot, block_id, state);
         let why = match verdict {
             SyncVerdict::Accept => {
-                // No shred of ours may stay in the ledger: parts of two versions make a dead block.
-                if turbine.slot_status(slot).is_some() {
+                // Parts of two versions make a dead block, so any shreds that we have must leave the ledger. `Dump`
+                // removes the block from the forks and the ledger. `Clear` only forgets an unfrozen block in the forks.
+                let has_shreds = turbine.slot_status(slot).is_some();
+                if has_shreds {
                     out.replay(Replay::Dump(slot));
                 } else {
                     out.replay(Replay::Clear(slot));
                 }
+
+                // Both inputs purge the slot in Turbine. But if Turbine was told earlier which version to accept,
+                // `Forget` would keep that restriction, which could reject the synced block. `Choose` replaces it.
                 if turbine.is_chosen(slot) {
                     out.turbine(Turbine::Choose {
                         slot,

@@ -130,7 +130,7 @@ impl TowerBft {
             }
 
             Input::Duplicate(slot) => {
-                self.duplicates.proven(slot);
+                self.duplicates.record_duplicate_proof(slot);
                 self.feed(TowerInput::Duplicate(slot), chain, out);
             }
             Input::Ancestors(hashes) => {
@@ -234,9 +234,12 @@ impl TowerBft {
         &self.observed.cluster
     }
 
-    /// A node keeps catching up for as long as a supermajority makes progress without it.
+    /// Whether this node is behind the cluster's votes, or has given up on catching up with them.
     pub(super) fn lag(&self, chain: &ChainView<'_>) -> Lag {
-        let may_give_up = !self.first_vote.others_advance(chain.now, chain.clock.slot_time());
+        // A node whose gap has stopped shrinking gives up, and votes and leads on the forks that it has. That helps
+        // only if the cluster needs this node, so it waits while a supermajority makes progress without it.
+        let cluster_advances_without_us = self.first_vote.others_advance(chain.now, chain.clock.slot_time());
+        let may_give_up = !cluster_advances_without_us;
         self.votes().lag(chain.forks, may_give_up)
     }
 
@@ -274,12 +277,13 @@ impl TowerBft {
                 TowerEffect::Reset { slot } => self.leader.build_on(slot),
                 TowerEffect::Confirmed { slot, hash } => {
                     out.push(Effect::Confirmed(slot));
-                    // A root may take more slots than a short schedule has left, and a confirmed block is not rolled back.
+                    // Normally only a root extends the leader schedule, but in the reserve the schedule may run out
+                    // before the next root. A confirmed block is not rolled back either, so extend it from this one.
                     if let Some(Frozen { bank, .. }) = chain.forks.get(slot)
                         && bank.hash() == hash
                         && chain.depth_in_reserve(slot).is_some()
                     {
-                        out.push(Effect::FixSchedule(Arc::clone(bank)));
+                        out.push(Effect::ExtendSchedule(Arc::clone(bank)));
                     }
                 }
                 TowerEffect::Finalized { slot } => out.push(Effect::Finalized(slot)),
@@ -435,17 +439,19 @@ impl TowerBft {
         self.duplicates.expire_repairs(&state, out);
         self.duplicates.review(&state, out);
 
-        // The newest votes may all be for blocks that are not duplicate-confirmed, and no trace begins at those.
+        // Check that we have the right ancestors for the blocks that others voted for. That check starts only from a
+        // duplicate-confirmed block, and the newest votes may be for none. So add the latest one, if we lack it.
         let mut voted = self.observed.wanted(chain).into_iter().collect_set();
         voted.extend(
             self.tower
                 .latest_duplicate_confirmed_slot()
                 .filter(|slot| chain.forks.lacks(*slot)),
         );
-        self.duplicates.trace(&voted, &state, out);
+        self.duplicates.dump_wrong_ancestor(&voted, &state, out);
 
-        // Only a supermajority without our stake finalizes blocks without us. Any less needs our votes, and our blocks to
-        // carry them if we are locked out on another fork.
+        // Record whether the cluster advances without us, which takes a supermajority that does not count our stake.
+        // With less, the cluster needs our votes. If we are locked out on another fork, it also needs our blocks,
+        // because they carry those votes.
         let us = chain.config.vote_account();
         let cluster = &mut self.observed.cluster;
         if let Some(voted) = cluster.reached_without(us, StakeThreshold::OverTwoThirds, chain.forks) {

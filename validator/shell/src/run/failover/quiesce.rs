@@ -25,16 +25,20 @@ impl Pipeline<'_> {
             batch,
             durable: Some(BARRIER_ID),
         });
-        self.wait_until(|| {
-            self.input_receiver
-                .discard_answers(|input| matches!(input, Input::Durable { id: BARRIER_ID }))
-        })
+        self.wait_until(|| self.take_barrier_ack())
+    }
+
+    /// Removes storage's acknowledgment of our write from the node's inputs. Returns whether it had arrived.
+    fn take_barrier_ack(&self) -> bool {
+        let is_ack = |input: &Input| matches!(input, Input::Durable { id: BARRIER_ID });
+        self.input_receiver.discard_answers(is_ack)
     }
 
     /// Lets all work end, and drops its results, which a successor would mistake for its own.
     pub(crate) fn discard_work(&self, last_write: Batch, config: RecorderConfig) -> anyhow::Result<()> {
         let World { recorder, workers, .. } = self.world;
-        // Once the recorder has taken the second command, it has carried out the first.
+        // An empty queue shows only that the recorder has taken its last command, not that it has carried it out. So
+        // `SetConfig`, which prepares it for the next node, is also a barrier: once that is taken, `Sleep` is done.
         let _ = recorder.send(RecorderInput::Sleep);
         let _ = recorder.send(RecorderInput::SetConfig(config));
         self.wait_until(|| {

@@ -32,8 +32,9 @@ use sundog_server::{
 };
 use sundog_types::{Signature, Slot, lock};
 
-/// The most steps that are read from the start of a transaction's trace.
-const STEPS_MAX: usize = 1_024;
+/// The most marks that a query reads for one transaction, oldest first. A *mark* records one thing that Gulf Stream did
+/// with the transaction, such as forwarding it.
+const MARKS_PER_TRANSACTION_MAX: usize = 1_024;
 
 /// Serves the metrics port until the runtime ends.
 ///
@@ -155,12 +156,18 @@ async fn node(State(sources): State<Sources>, report: Option<NodeReport>) -> Res
 }
 
 impl Site for Sources {
+    /// Updates the journal, and then returns its notes from number `next` on. The title, the member list and the
+    /// resource usage are refreshed here, so that they cost nothing while no dashboard asks.
     fn notes(&self, next: u64) -> Batch {
         let mut notes = lock(&self.notes);
         if let Some(view) = self.view.load_full() {
-            let me = Member::new(&view.gossip_now.me, 0);
+            // Only our name and id are needed.
+            let unused_stake = 0;
+            let me = Member::new(&view.gossip_now.me, unused_stake);
             notes.journal.about.title = format!("as node {} sees it", me.name);
             notes.journal.about.members = view.members();
+
+            // The gauge gives at most one reading a second, however many dashboards ask.
             if let Some(usage) = notes.gauge.read(std::process::id(), &self.directory) {
                 notes.journal.push(Note {
                     at: unix_ms(),
@@ -185,12 +192,12 @@ impl Site for Sources {
             .load_full()
             .ok_or_else(|| Unanswered::by_this_node("is starting"))?;
         let failures = lock(&self.notes).failures.clone();
-        let marks = |signature: &Signature| {
+        let marks_of = |signature: &Signature| {
             lock(&self.notes)
                 .marks
                 .iter()
                 .filter(|mark| mark.is_of(signature))
-                .take(STEPS_MAX)
+                .take(MARKS_PER_TRANSACTION_MAX)
                 .cloned()
                 .collect()
         };
@@ -199,7 +206,7 @@ impl Site for Sources {
             ledger: &self.ledger,
             view: &view,
             failures: &failures,
-            marks: &marks,
+            marks: &marks_of,
         };
         let facts = records.answer(question)?;
         let answer = facts.map(|facts| Answer {

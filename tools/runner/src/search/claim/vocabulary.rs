@@ -43,8 +43,8 @@ const STATUS_WORDS: &str = "status state outcome result stage phase estado statu
 /// The words, besides those for an outcome, that the name of a field about the payment may have.
 const PAYMENT_WORDS: &str = "is was has have been not yet still fully in on at for to of chain onchain network cluster \
     solana tx txs txn transaction transactions sig signature payment pay payout transfer send submit submission \
-    confirm confirmation commitment settlement execution land deposit withdrawal refund charge purchase order swap trade \
-    mint burn stake claim bundle airdrop all current last code text message";
+    confirm confirmation commitment settlement execution land deposit withdrawal refund charge purchase order swap \
+    trade mint burn stake claim bundle airdrop all current last code text message";
 /// The last words of names that identify a call or describe its effort.
 const BOOKKEEPING_WORDS: &str = "id uuid order ref reference nonce attempt attempts retries retried tries polls \
     resends resent cached elapsed duration latency ms preflight confirmations";

@@ -171,6 +171,12 @@ impl TestHarness {
 
     /// A block with this content, valid or not, signed by the slot's leader.
     pub(super) fn version(&self, slot: u64, parent: u64, content: &[u8]) -> Vec<Shred<Signed>> {
+        let parent_id = self.node.bank_forks().block_id(Slot::new(parent));
+        self.version_on(slot, parent, parent_id.unwrap_or_default(), content)
+    }
+
+    /// The same, on the version of the parent that has this block id.
+    pub(super) fn version_on(&self, slot: u64, parent: u64, parent_id: Hash, content: &[u8]) -> Vec<Shred<Signed>> {
         let leader = self
             .node
             .schedules
@@ -182,18 +188,8 @@ impl TestHarness {
             .iter()
             .find(|(identity, _)| identity.pubkey() == leader)
             .expect("one of them leads");
-        let parent_id = self
-            .node
-            .bank_forks()
-            .get(Slot::new(parent))
-            .and_then(|parent| parent.block_id);
         let version = self.node.config.shred_version;
-        let shredder = Shredder::new(
-            Slot::new(slot),
-            Slot::new(parent),
-            version,
-            parent_id.unwrap_or_default(),
-        );
+        let shredder = Shredder::new(Slot::new(slot), Slot::new(parent), version, parent_id);
         let sets = shredder
             .expect("near")
             .shred(content, 1, true, &Identity::new(key.insecure_clone()));

@@ -146,6 +146,29 @@ fn a_leaders_own_vote_lets_a_stranded_node_trace_its_ancestors() {
     );
 }
 
+#[test]
+fn a_dead_block_that_mixes_two_versions_is_replaced_although_it_has_the_clusters_block_id() {
+    let mut harness = harness();
+    let slot = Slot::new(9);
+    let ours = harness.version(9, 6, &[1; 40_000]);
+    let theirs = harness.version(9, 6, &[2; 40_000]);
+    let child = harness.version_on(10, 9, id_of(&theirs), &[3; 900]);
+    for shreds in [&ours[..32], &theirs[32..], &child[..]] {
+        harness.node.turbine(Input::Synced {
+            from: Pubkey::default(),
+            shreds: shreds.to_vec(),
+        });
+    }
+    harness.finish();
+    assert!(harness.node.bank_forks().is_dead(slot));
+    assert_eq!(harness.node.turbine.block_id(slot), Some(id_of(&theirs)));
+
+    harness.vote(10, OTHER, id_of(&child));
+    harness.node.consensus(Consensus::Maintain);
+    harness.finish();
+    assert!(harness.node.turbine.is_chosen(slot) && harness.node.turbine.block_id(slot).is_none());
+}
+
 /// The slots for which the node would send repair requests now.
 fn requested_repairs(harness: &mut TestHarness) -> BTreeSet<Slot> {
     let peer = Peer {

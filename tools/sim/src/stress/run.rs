@@ -196,8 +196,11 @@ impl<'a> Run<'a> {
         {
             self.client.disconnect(host);
         }
-        let has_changed = self.plan.changes_stake() && delegation::follow_stakes(&mut self.world);
-        self.reached.note("new stakes", has_changed);
+
+        // Rewards move the stakes in every run, which matters if some validators hold exactly a quorum at genesis.
+        let has_changed = delegation::follow_stakes(&mut self.world);
+        self.reached
+            .note("new stakes", has_changed && self.plan.changes_stake());
 
         for host in 0..self.world.hosts.len() {
             if state_sync::is_stranded(&self.world, host) && self.episodes.deceived.remove(&host) {

@@ -33,7 +33,8 @@ impl ReadinessWatch {
             let is_running = host.is_up() && host.faults.pause.is_none();
             let is_behind = is_running && behind > BEHIND_SLOTS;
             self.has_admitted |= is_behind && !view.readiness.is_ready();
-            let is_excused = !host.leads_without_vote && mistakes_rotation_for_halt(view, world);
+            let has_missed_rotation = !host.leads_without_vote && mistakes_rotation_for_halt(view, world);
+            let is_excused = has_missed_rotation || mistakes_twin_for_halt(view, world);
             if !is_behind || !view.readiness.is_ready() || is_excused {
                 self.wrong_since.remove(&index);
                 continue;
@@ -59,4 +60,11 @@ fn mistakes_rotation_for_halt(view: &View, world: &World) -> bool {
         named.is_some_and(|named| named != host.identity.pubkey())
     });
     has_missed_rotation && matches!(view.readiness, Readiness::Halted { .. })
+}
+
+/// Whether a node reports a halt while a Byzantine validator runs on both sides of a partition. The node hears that
+/// stake, so it sees exactly what it would if the other side were offline and the cluster had halted.
+fn mistakes_twin_for_halt(view: &View, world: &World) -> bool {
+    let has_twin = world.checkers.twins().any(|twin| world.hosts[twin].is_up());
+    has_twin && matches!(view.readiness, Readiness::Halted { .. })
 }

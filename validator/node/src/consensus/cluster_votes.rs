@@ -92,6 +92,13 @@ impl ClusterVotes {
         self.reached_without(None, threshold, forks)
     }
 
+    /// The highest slot that an honest validator has provably voted for. A node that has missed a key rotation cannot
+    /// attribute the new identity's votes, but it can still verify certificates.
+    pub(crate) fn proven_tip(&self, forks: &BankForks) -> Slot {
+        let voted = self.reached_by(StakeThreshold::OverOneThird, forks).unwrap_or_default();
+        voted.max(self.finalized)
+    }
+
     /// Like [`Self::reached_by`], but ignores the votes of one account.
     pub(super) fn reached_without(
         &self,

@@ -25,7 +25,7 @@ use crate::{
 use std::{sync::Arc, time::Duration};
 use sundog_runtime::Bank;
 use sundog_turbine::EpochInfo;
-use sundog_types::{Slot, StakeThreshold, store::Batch};
+use sundog_types::{Slot, store::Batch};
 
 /// The lowest slot that we announce in gossip rises in steps of this size, so that it does not change with every root.
 const LOWEST_SLOT_STEP: u64 = 64;
@@ -369,11 +369,7 @@ impl Node {
         let forks = self.replayer.forks();
         let position = SyncPosition {
             tip: self.tip().max(forks.root()),
-            voted: self
-                .consensus
-                .votes()
-                .reached_by(StakeThreshold::OverOneThird, forks)
-                .unwrap_or_default(),
+            voted: self.consensus.votes().proven_tip(forks),
             lag: self.consensus.lag(chain_view!(self)),
             retained: self.storage.retention.from(),
         };

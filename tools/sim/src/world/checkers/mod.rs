@@ -107,6 +107,11 @@ impl Checkers {
         self.distrust(twin);
     }
 
+    /// The hosts that run with another validator's keys.
+    pub(crate) fn twins(&self) -> impl Iterator<Item = usize> {
+        self.twins.keys().copied()
+    }
+
     /// Sets each host's stake from the first slot of an epoch on.
     pub(crate) fn set_stakes(&mut self, first: Slot, stakes: Vec<u64>) {
         if let Some(votor) = &mut self.votor {

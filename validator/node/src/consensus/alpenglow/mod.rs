@@ -283,6 +283,7 @@ impl Alpenglow {
                     out.event(Event::Certified { block, fast });
                     self.finalized_at = chain.now;
                     self.votes.finalized = self.votes.finalized.max(block.slot);
+                    self.votes.highest_seen = self.votes.highest_seen.max(block.slot);
                     self.blocks.add_finalized(block);
                     self.blocks.root_newest_finalized(chain, out);
                 }

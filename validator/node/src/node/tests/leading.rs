@@ -129,6 +129,40 @@ fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_bloc
     );
 }
 
+/// Whether a leader rejects a peer's bundle whose blockhash it does not know, if the offer lasts this many more slots.
+fn rejects_bundle_with_unknown_blockhash(slots_left: u64) -> bool {
+    let (mut harness, slot) = leader_mid_block();
+    let payer = harness.keys[0].0.insecure_clone();
+    let transfer = sundog_types::payments::transfer(&payer, &Pubkey::from([9; 32]), 1 << 20, [7; 32].into());
+    let submission = sundog_gulfstream::bundles::Submission {
+        ticket: 1,
+        tip_lamports: 1_000,
+        packets: vec![sundog_types::transaction::encode_transaction(&transfer).into()],
+        last_valid_block_height: None,
+    };
+
+    // The offer's last slot follows seven magic bytes and the ticket.
+    let mut offer = submission.to_offer().encode().to_vec();
+    offer[15..23].copy_from_slice(&(slot.get() + slots_left).to_le_bytes());
+    harness.give(crate::Input::BundleMessages {
+        source: sundog_gulfstream::Source::Forwarded(Pubkey::from([8; 32])),
+        messages: vec![offer.into()],
+    });
+    assert!(harness.node.gulfstream.bundles.auction.has_bids(slot));
+
+    harness.run_until(|node| !node.gulfstream.bundles.auction.has_bids(slot));
+    !harness.node.gulfstream.bundles.auction.has_bids(slot.next())
+}
+
+#[test]
+fn a_leader_that_may_be_behind_keeps_a_bundle_whose_blockhash_it_does_not_know() {
+    assert!(!rejects_bundle_with_unknown_blockhash(4));
+    assert!(
+        rejects_bundle_with_unknown_blockhash(3),
+        "the sender aimed at this window"
+    );
+}
+
 #[test]
 fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
     let (mut harness, slot) = leader_mid_block();

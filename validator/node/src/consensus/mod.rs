@@ -82,6 +82,15 @@ impl Consensus {
         either!(self, protocol => protocol.expected(chain))
     }
 
+    /// Whether our finished block must wait before it joins the forks, so that we do not vote for it before we have seen
+    /// its rival. Alpenglow's votes lock nothing out, so it never waits.
+    pub(crate) fn defers_our_block(&self, slot: Slot, chain: &ChainView<'_>) -> bool {
+        match self {
+            Self::Tower(tower) => tower.is_overtaken(slot, chain),
+            Self::Alpenglow(_) => false,
+        }
+    }
+
     /// The footer that ends our block, if the protocol's blocks have one.
     pub(crate) fn footer(&self, bank: &Bank, now: Now) -> Option<Box<Footer>> {
         match self {

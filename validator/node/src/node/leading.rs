@@ -46,6 +46,9 @@ impl Node {
         let Some(slot) = self.producer.freezing().map(|block| block.slot) else {
             return;
         };
+        if self.consensus.defers_our_block(slot, chain_view!(self)) {
+            return;
+        }
         self.produce(Produce::Complete);
         self.drain();
 

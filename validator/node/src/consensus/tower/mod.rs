@@ -374,14 +374,19 @@ impl TowerBft {
         !chain.producer.is_busy() && self.reserve.should_wait(self.tip(chain), self.votes(), chain)
     }
 
+    /// Whether the cluster has passed our `slot`, with a block on the same parent that we are still replaying. Our block
+    /// would fork off from a chain that we are about to join, and our vote for it could split the stake.
+    pub(super) fn is_overtaken(&self, slot: Slot, chain: &ChainView<'_>) -> bool {
+        chain.is_replaying_child_after(self.tip(chain), slot) && reached_by_others(self.votes(), chain) > slot
+    }
+
     /// Why we cannot lead `slot`, worded to follow "this node".
     fn reason_to_skip(&self, slot: Slot, chain: &ChainView<'_>) -> Option<String> {
         if let Some(why) = chain.producer.obstacle(slot, chain.config, chain.turbine) {
             return Some(why.to_owned());
         }
 
-        // Our block would fork off from a chain that we are about to join, and our vote for it could split the stake.
-        if chain.is_replaying_child_after(self.tip(chain), slot) && reached_by_others(self.votes(), chain) > slot {
+        if self.is_overtaken(slot, chain) {
             return Some("is still replaying a later block, and the cluster has moved on".to_owned());
         }
 

@@ -1,4 +1,4 @@
-"""Follows docs/getting-started.md and docs/tutorials in empty directories, and checks that commands print what is shown.
+"""Follows docs/getting-started.md and docs/tutorials in empty directories, and checks what the commands print.
 
 - In a `console` block, a line that starts with `$ ` is a command. It must succeed, unless it ends in `# exits with N`.
   Variables and the working directory carry over to the next command.

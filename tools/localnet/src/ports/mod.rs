@@ -42,6 +42,11 @@ const DASHBOARD_PORT: u16 = 8_901;
 const NEIGHBORHOOD: u16 = 640;
 /// Adjacent claims that give an Agave node its range of at least 25 ports.
 const AGAVE_CLAIMS: usize = 3;
+/// The dashboard's claim begins this many blocks before the nodes', so that it can skip busy ones without taking theirs.
+const DASHBOARD_BLOCKS_BEFORE: u16 = 8;
+/// The owners of the supervisor's own claims. No node has these numbers.
+const GATEWAY_OWNER: usize = usize::MAX;
+const DASHBOARD_OWNER: usize = usize::MAX - 1;
 
 /// What the options say about ports.
 #[derive(Clone, Debug)]
@@ -68,18 +73,6 @@ impl PortSpec {
     /// Binds a TCP port for the server of an option.
     pub(crate) fn listen(&self, flag: Flag, port: u16) -> Result<TcpListener, Problem> {
         bind_exclusively((self.address(flag).0, port).into()).map_err(|error| self.refusal(flag, port, &error))
-    }
-
-    /// Opens the dashboard's port.
-    pub(crate) fn dashboard(&self) -> Result<TcpListener, Problem> {
-        let listen = |port| self.listen(Flag::DashboardPort, port);
-        match self.named.get(&Flag::DashboardPort) {
-            Some(port) => listen(*port),
-            None if self.rpc() == RPC_PORT && self.is_spare(DASHBOARD_PORT) => {
-                listen(DASHBOARD_PORT).or_else(|_| listen(0))
-            }
-            None => listen(0),
-        }
     }
 
     /// Opens the faucet's port, if it is named. The test validator's scripts may also wait for its default one.
@@ -242,12 +235,32 @@ impl Ports {
 
     /// The gateway's JSON-RPC port.
     pub(crate) fn gateway(&mut self) -> anyhow::Result<u16> {
-        // No node has this number.
         if self.spec.rpc() == 0 {
-            Ok(self.claim(usize::MAX)?.port(0))
+            Ok(self.claim(GATEWAY_OWNER)?.port(0))
         } else {
             Ok(self.spec.rpc())
         }
+    }
+
+    /// Opens the dashboard's port. Like a node's, it is the same again when the localnet resumes.
+    pub(crate) fn dashboard(&mut self) -> anyhow::Result<TcpListener> {
+        let named = self.spec.named.get(&Flag::DashboardPort).copied();
+        if let Some(port @ 1..) = named {
+            return Ok(self.spec.listen(Flag::DashboardPort, port)?);
+        }
+        if named.is_none()
+            && self.spec.rpc() == RPC_PORT
+            && self.spec.is_spare(DASHBOARD_PORT)
+            && let Ok(listener) = self.spec.listen(Flag::DashboardPort, DASHBOARD_PORT)
+        {
+            return Ok(listener);
+        }
+
+        // The nodes claim the blocks from `start` on, so an earlier one does not depend on how many there are.
+        let port = self
+            .claim_from(DASHBOARD_OWNER, self.start.wrapping_sub(DASHBOARD_BLOCKS_BEFORE))?
+            .port(0);
+        Ok(self.spec.listen(Flag::DashboardPort, port)?)
     }
 
     /// The assigned ports of a node that runs Agave, with a range for its others.
@@ -314,9 +327,13 @@ impl Ports {
 
     /// Gives a node another claim, away from the ports that are named or assigned.
     fn claim(&mut self, node: usize) -> anyhow::Result<&PortClaim> {
+        self.claim_from(node, self.start)
+    }
+
+    fn claim_from(&mut self, node: usize, start: u16) -> anyhow::Result<&PortClaim> {
         let mut found = None;
         for skipped in (0..u16::MAX).step_by((NEIGHBORHOOD / PORTS).into()) {
-            let claim = PortClaim::take(self.start.wrapping_add(skipped))?;
+            let claim = PortClaim::take(start.wrapping_add(skipped))?;
             let held = claim.port(0)..=claim.port(0) + PORTS;
             let is_near_named = self
                 .spec

@@ -5,7 +5,10 @@ use crate::{
     directory,
     spec::{Output, RunSpec},
 };
-use std::sync::{Arc, mpsc::Receiver};
+use std::{
+    net::TcpListener,
+    sync::{Arc, mpsc::Receiver},
+};
 use sundog_console::{
     control::{self, PendingRequest},
     hub::Hub,
@@ -39,8 +42,7 @@ impl Frontend {
     }
 
     /// Serves the dashboard until the process ends, and returns its URL.
-    pub(crate) fn serve_dashboard(&self, run: &RunSpec) -> anyhow::Result<String> {
-        let listener = run.ports.dashboard()?;
+    pub(crate) fn serve_dashboard(&self, run: &RunSpec, listener: TcpListener) -> anyhow::Result<String> {
         let url = format!("http://{}", reached(listener.local_addr()?));
         sundog_server::dashboard::serve(listener, Arc::<Hub>::clone(&self.hub))?;
         control::record_page(&run.layout, &url)?;

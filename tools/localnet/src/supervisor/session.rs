@@ -88,7 +88,7 @@ impl<'a> Session<'a> {
         localnet: &'a mut Localnet,
         ledgers: &'a dyn Ledgers,
     ) -> anyhow::Result<Self> {
-        localnet.registry.cluster.page = frontend.serve_dashboard(run)?;
+        localnet.registry.cluster.page = frontend.serve_dashboard(run, localnet.launcher.ports.dashboard()?)?;
         if let Some(listener) = run.ports.faucet(run.persona)? {
             if run.ports.named.get(&Flag::FaucetPort) == Some(&0) {
                 frontend

@@ -269,7 +269,10 @@ impl Rig {
             "{:?}",
             (launcher.command(&registry, 0, Boot::Normal)?, &launcher.fork_cache)
         );
-        shown += &format!("dashboard {} waits {waits:?}", run.ports.dashboard()?.local_addr()?);
+        shown += &format!(
+            "dashboard {} waits {waits:?}",
+            launcher.ports.dashboard()?.local_addr()?
+        );
         shown += &format!("streams {}", run.streams_log);
         shown += &format!("{:?}", (run.output, run.time_limit, &run.ports, &run.watched));
         self.run = Some(run);

@@ -1,6 +1,6 @@
 //! What the RPC needs from the node: a few facts, three banks, a history, and two actions.
 
-use crate::commitment::Commitment;
+use crate::{commitment::Commitment, error::RpcError};
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_message::{
     VersionedMessage,
@@ -173,6 +173,9 @@ pub trait Chain: Send + Sync {
 
     /// Tells the node that preflight refused a transaction, so that it can explain that later.
     fn rejected(&self, _transaction: &VersionedTransaction, _simulation: &Simulation) {}
+
+    /// The same for a transaction that `sendTransaction` refused without a simulation.
+    fn refused(&self, _transaction: &VersionedTransaction, _why: &RpcError) {}
 
     /// The port on which the node serves its metrics and its dashboard, if it does.
     fn metrics_port(&self) -> Option<u16> {

@@ -4,12 +4,16 @@
 
 use crate::{
     BankView,
-    encoding::{accounts::encode_account, instructions::revise},
+    encoding::{
+        accounts::encode_account,
+        instructions::revise,
+        tokens::{Token, plain_amount, token_account},
+    },
     idl::{Idl, registry::Versions},
 };
 use serde_json::{Value, json};
-use solana_account::AccountSharedData;
-use solana_account_decoder::{UiAccountData, UiAccountEncoding};
+use solana_account::{AccountSharedData, ReadableAccount as _};
+use solana_account_decoder::{UiAccountData, UiAccountEncoding, parse_token::is_known_spl_token_id};
 use solana_message::{AccountKeys, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{compute_budget, sysvar};
 use solana_transaction_status::{UiInstruction, UiParsedInstruction, parse_ui_instruction};
@@ -39,6 +43,27 @@ pub fn account(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedDat
         fields.remove("data");
     }
     Some(json!({"program": parsed.program, "name": name, "fields": fields}))
+}
+
+/// The `uiAmountString` of a mint's supply or of a token account's balance, with the mint's scale or interest.
+#[must_use]
+pub fn token_amount(bank: &dyn BankView, account: &AccountSharedData) -> Option<String> {
+    if !is_known_spl_token_id(account.owner()) {
+        return None;
+    }
+    let amount = if let Some(held) = token_account(account.data()) {
+        Token::held(bank, account.data())?.amount(held.amount)
+    } else {
+        let token = Token::parse(bank, account.data())?;
+        token.amount(token.supply)
+    };
+    Some(amount.ui_amount_string)
+}
+
+/// The `uiAmountString` of a balance before or after a transaction.
+#[must_use]
+pub fn transaction_token_amount(amount: u64, decimals: u8) -> String {
+    plain_amount(amount, decimals).ui_amount_string
 }
 
 /// An instruction's `program`, `name`, `arguments` and `account_names`, if a built-in parser knows its program.

@@ -1,13 +1,18 @@
 // Certificates: under Alpenglow, the stake behind each certificate of the latest slots, and the path that finalized them.
 
+import { badge, box, button, h, label, line, picture, remark, table } from './elements.js';
+import { timeWords } from './events.js';
 import { rpcSlot } from './numbering.js';
+/** @import { Content, Context, Member, View } from './explorer/types.js' */
 
 /**
  * @typedef {'notarize' | 'notarizeFallback' | 'finalize' | 'skip'} Certificate
  * @typedef {'open' | 'skipped' | 'notarized' | 'slow' | 'fast'} Outcome
  * @typedef {{ slot: number, outcome: Outcome } & Record<Certificate, number>} Round Shares are in thousandths of the stake.
- * @typedef {{ name: string, round: { latest(at: number, most: number): Round[] } }} Validator
- * @typedef {Record<'h' | 'button' | 'remark' | 'badge' | 'picture' | 'box' | 'line' | 'label' | 'table', Function>} Elements
+ * @typedef {Member & {
+ *   round: { latest(at: number, most: number): Round[] },
+ *   state: { last(at: number): { at: number, finalized: number } | undefined },
+ * }} Validator
  */
 
 const ROUNDS_SHOWN = 16;
@@ -42,22 +47,29 @@ function roundsOf(node, at) {
 }
 
 /**
- * A node reports `notarized` for any block that may be built on, even if that took fallback votes.
+ * @param {Context['moment']} moment
  * @param {Round} round
+ * @param {number} finalized The newest slot that the node has finalized.
  * @returns {[string, string]} The label and its color.
  */
-function outcomeOfRound({ outcome, notarize }) {
+function outcomeOfRound(moment, { slot, outcome, notarize }, finalized) {
+  // A certificate that finalizes a block decides every slot before it, whatever their own votes are.
+  if (slot < finalized && outcome !== 'fast' && outcome !== 'slow') {
+    const isAncestor = moment.versions(slot).some(({ fate }) => fate === 'finalized');
+    return isAncestor ? ['finalized by a descendant', 'good'] : ROUND_OUTCOMES.skipped;
+  }
+
+  // A node reports `notarized` for any block that may be built on, even if that took fallback votes.
   return outcome === 'notarized' && notarize < 600 ? ['notarize fallback', 'warn'] : ROUND_OUTCOMES[outcome];
 }
 
 /**
  * A bar that fills with stake, and a mark at each threshold.
- * @param {Elements} elements
  * @param {number} share
  * @param {number[]} thresholds
- * @returns {unknown}
+ * @returns {Content}
  */
-function stakeMeter({ picture, box, line, label }, share, thresholds) {
+function stakeMeter(share, thresholds) {
   const x = (/** @type {number} */ thousandths) => (thousandths * (METER_WIDTH - 40)) / 1000;
   const words = `${Math.floor(share / 10)} %`;
   return picture(words, METER_WIDTH, 16,
@@ -67,20 +79,19 @@ function stakeMeter({ picture, box, line, label }, share, thresholds) {
     label(METER_WIDTH, 8, words, 'end small'));
 }
 
-/**
- * @param {{ moment: { at: number }, nodes: Validator[], ui: { tower?: string }, set: Function }} context
- * @param {Elements} elements
- * @returns {{ main: unknown[] }}
- */
-export function certificatesView({ moment, nodes, ui, set }, elements) {
-  const { h, button, remark, badge, table } = elements;
-  const chosen = nodes.find(({ name }) => name === ui.tower) ?? nodes[0];
+/** @param {Context} context @returns {View} */
+export function certificatesView(context) {
+  const { past, moment, ui, set } = context;
+  const nodes = /** @type {Validator[]} */ (context.nodes);
+  const chosen = nodes.find(({ name }) => name === ui.tower) ?? nodes.find((node) => !moment.halted(node)) ?? nodes[0];
+  const state = chosen?.state.last(moment.at);
+  const halted = chosen && moment.halted(chosen);
   const choice = (/** @type {Validator} */ { name }) =>
     button(name, () => set({ tower: name }), { 'aria-pressed': String(name === chosen.name) });
   const row = (/** @type {Round} */ round) => [
     rpcSlot(round.slot),
-    badge(...outcomeOfRound(round)),
-    ...CERTIFICATES.map(([key, , thresholds]) => stakeMeter(elements, round[key], thresholds)),
+    badge(...outcomeOfRound(moment, round, state?.finalized ?? 0)),
+    ...CERTIFICATES.map(([key, , thresholds]) => stakeMeter(round[key], thresholds)),
   ];
   const heads = ['slot', 'outcome', ...CERTIFICATES.map(([, name]) => name)];
   return {
@@ -88,6 +99,7 @@ export function certificatesView({ moment, nodes, ui, set }, elements) {
       remark('A certificate takes 60 % of the stake. Notarize votes of 80 % finalize a block at once, on the fast path. '
         + 'The slow path takes a notarize and a finalize certificate.'),
       h('div', { class: 'row' }, nodes.map(choice)),
+      halted && state && h('p', { class: 'warn' }, `${chosen.name} is ${halted}. This is what it had seen by ${timeWords(past, state.at)}.`),
       chosen && table(`The certificates of ${chosen.name}`, heads, roundsOf(chosen, moment.at).map(row)),
     ],
   };

@@ -7,15 +7,28 @@ const h = (tag, attributes = {}, ...children) => ({
   children: children.flat(Infinity).filter((child) => child !== undefined && child !== null && child !== false),
 });
 
+/** An element with a `key` keeps its node wherever it moves, and never passes it on. The others are matched in order. */
 function patch(parent, children) {
+  const keyOf = (element) => element?.described?.key;
+  const wanted = new Set(children.map((child) => child.attributes?.key));
+  const keyed = new Map();
+  for (const element of [...parent.children].filter(keyOf)) {
+    if (wanted.has(keyOf(element))) keyed.set(keyOf(element), element);
+    else element.remove();
+  }
+
   let present = parent.firstChild;
   for (const child of children) {
-    let element = present;
-    if (!present || present.localName !== child.tag) {
+    const key = child.attributes?.key;
+    let element = key ? keyed.get(key) : present;
+    if (!element || element.localName !== child.tag || keyOf(element) !== key) {
       element = create(parent, child.tag);
-      if (present) present.replaceWith(element);
-      else parent.append(element);
+      if (present && !key && !keyOf(present)) {
+        present.replaceWith(element);
+        present = element;
+      }
     }
+    if (element !== present) parent.insertBefore(element, present);
     if (child.tag) {
       setAttributes(element, child.attributes);
       patch(element, child.children);
@@ -38,7 +51,7 @@ function setAttributes(element, attributes) {
   const before = element.described ?? {};
   for (const name of Object.keys({ ...attributes, ...before })) {
     const value = attributes[name];
-    if (value === before[name]) continue;
+    if (value === before[name] || name === 'key') continue;
     if (name.startsWith('on') || name === 'value' || name === 'checked') element[name] = value ?? null;
     else if (value === undefined || value === false) element.removeAttribute(name);
     else element.setAttribute(name, value);
@@ -51,7 +64,9 @@ const sum = (numbers) => numbers.reduce((all, number) => all + number, 0);
 const figure = new Intl.NumberFormat('en', { maximumFractionDigits: 1 }).format;
 
 const button = (words, onclick, more) => h('button', { type: 'button', onclick, ...more }, words);
-const remark = (words) => h('p', { class: 'grey' }, words);
+/** A text with its `commands` as code. `plain` may turn the rest into links. */
+const withCommands = (text, plain = String) => text.split('`').map((part, index) => (index % 2 ? h('code', {}, part) : plain(part)));
+const remark = (words) => h('p', { class: 'grey' }, typeof words === 'string' ? withCommands(words) : words);
 const badge = (words, kind) => h('span', { class: `badge ${kind}` }, words);
 const picture = (about, width, height, ...parts) => h('svg', { role: 'img', 'aria-label': about, width, height }, parts);
 const label = (x, y, words, kind) => h('text', { x, y, class: kind }, words);
@@ -67,10 +82,10 @@ function legend(...entries) {
   return h('div', { class: 'legend', role: 'group', 'aria-label': 'Legend' }, entries.map(entry));
 }
 
-/** The first cell of a row names it. */
-function table(caption, heads, rows) {
+/** The first cell of a row names it. A list that grows at the top needs `keys`, or the focus would move to another row. */
+function table(caption, heads, rows, keys = []) {
   const cell = (content, column) => h('td', { 'data-head': heads[column + 1] }, content === '' ? [] : content ?? '–');
-  const row = ([name, ...cells]) => h('tr', {}, h('th', { scope: 'row' }, name), cells.map(cell));
+  const row = ([name, ...cells], index) => h('tr', { key: keys[index] }, h('th', { scope: 'row' }, name), cells.map(cell));
   const head = h('thead', {}, h('tr', {}, heads.map((name) => h('th', { scope: 'col' }, name))));
   const whole = h('table', { class: heads.length > 3 && 'wraps' }, h('caption', {}, caption), head, h('tbody', {}, rows.map(row)));
   return h('div', { class: 'table scrolls', tabindex: 0, role: 'group', 'aria-label': caption }, whole);
@@ -92,4 +107,4 @@ function tileWidth(width, least, most) {
   return Math.floor((width - 16 * (count - 1)) / count);
 }
 
-export { badge, box, boxKey, button, figure, h, label, legend, line, lineKey, picture, question, remark, table };
+export { badge, box, boxKey, button, figure, h, label, legend, line, lineKey, picture, question, remark, table, withCommands };

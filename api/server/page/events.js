@@ -1,6 +1,6 @@
 // The events of each tab.
 
-import { button, h, remark } from './elements.js';
+import { button, h, remark, withCommands } from './elements.js';
 /** @import { ClusterEvent, Content, Context } from './explorer/types.js' */
 
 const EVENTS_SHOWN = 50;
@@ -30,6 +30,9 @@ export function timeWords({ about }, at) {
   const tenths = Math.max(0, Math.floor((at - about.began) / 100));
   return `${Math.floor(tenths / 600)}:${((tenths % 600) / 10).toFixed(1).padStart(4, '0')}`;
 }
+
+/** @param {Context['source']} source @returns {string} The only moment that nodes answer questions about. */
+export const latestWords = ({ isLive }) => (isLive ? 'the present' : 'the end of the recording');
 
 /**
  * Events have the same `pattern` if they differ only in slots and other numbers.
@@ -72,7 +75,7 @@ export function eventList({ past, moment, ui, set, go }, tab, events) {
   const groups = collapseRepeats(events.filter(({ at }) => at <= moment.at).slice(-EVENTS_SEARCHED)).slice(0, EVENTS_SHOWN);
   /** @type {(event: ClusterEvent, kind?: string, ...more: Content[]) => Content} */
   const item = (event, kind, ...more) => h('li', { class: event === past.broken ? 'bad' : kind },
-    button(timeWords(past, event.at), () => go(event.at), { class: 'link' }), h('span', {}, event.words, more));
+    button(timeWords(past, event.at), () => go(event.at), { class: 'link' }), h('span', {}, withCommands(event.words), more));
   const items = groups.map(({ id, repeats: [newest, ...older] }) => {
     if (!older.length) return item(newest);
     const isOpen = ui.openEvents === id;

@@ -15,10 +15,7 @@ const VIEWS = new Map([
 ]);
 const EXPLORER_PAGES = new Map([['transaction', transactionPage], ['block', blockPage], ['account', accountPage], ['features', featuresPage]]);
 /** Alpenglow has no towers, so its certificates take their place. */
-const ALPENGLOW_VIEWS = new Map(VIEWS).set('towers', [
-  'Certificates',
-  (context) => certificatesView(context, { h, button, remark, badge, picture, box, line, label, table }),
-]);
+const ALPENGLOW_VIEWS = new Map(VIEWS).set('towers', ['Certificates', certificatesView]);
 /** Nodes that are shown at a time. More could not be told apart. */
 const NODES_SHOWN = 8;
 /** Faults beyond these are shown on request. */
@@ -28,16 +25,18 @@ const CONDITION_COLOURS = { healthy: 'good', degraded: 'warn', halted: 'bad' };
 function summary(context) {
   const { past, moment } = context;
   const [slot, confirmed, finalized] = [moment.clock, moment.confirmed, moment.finalized].map(rpcSlot);
-  const facts = { slot, leader: moment.leader(moment.clock)?.name, confirmed: slotLink(confirmed), finalized: slotLink(finalized) };
+  // While a cheatcode has paused the clock, RPC's slot stands still although blocks go on.
+  const clock = moment.pausedAt === undefined ? slot : [moment.pausedAt, ' ', badge('clock paused', 'warn')];
+  const facts = { slot: clock, leader: moment.leader(moment.clock)?.name, confirmed: slotLink(confirmed), finalized: slotLink(finalized) };
   return h('header', {},
     h('div', { class: 'brand' }, h('h1', {}, 'Sundog'), h('span', { class: 'grey' }, past.about.title, past.protocol && ` · ${past.protocol}`)),
     searchBox(context),
     h('dl', {}, Object.entries(facts).map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', { id: name }, value ?? '–')))));
 }
 
-/** The server's diagnosis (src/diagnosis). A live dashboard has none from before it was opened, or while it is cut off. */
+/** The server's diagnosis (validator/reports/src/telemetry/diagnosis). A live dashboard has none while it is cut off. */
 function diagnosisAt({ past, moment, ui }) {
-  const isStale = ui.trouble && moment.at >= past.last;
+  const isStale = ui.trouble && moment.isLatest;
   return (!isStale && past.diagnoses.last(moment.at)) || { causes: [], fix: [] };
 }
 
@@ -48,7 +47,7 @@ function statusBanner(context) {
   const faults = moment.faults();
   // An injected fault already has its badge, unless there is nothing else to say.
   const ranked = causes.toSorted((a, b) => (a.cause === 'injected_fault') - (b.cause === 'injected_fault'));
-  const lines = ranked.map(({ cause, text }) => [h('b', {}, `${cause.replaceAll('_', ' ')}: `), text]);
+  const lines = ranked.map(({ cause, text }) => [h('b', {}, `${cause.replaceAll('_', ' ')}: `), withCommands(text)]);
   if (state === 'halted' && !fix.length) lines.push('It may still recover by itself.');
   if (!lines.length) lines.push(state ? 'Blocks are being confirmed.' : 'There is no diagnosis for this moment.');
   const hidden = lines.length - 1 + Math.max(0, faults.length - FAULTS_SHOWN);
@@ -71,7 +70,7 @@ function statusBanner(context) {
 function timeControls({ past, moment, source, ui, set, go }, events) {
   const back = (items) => () => go(items.findLast(({ at }) => at < moment.at)?.at ?? past.first);
   const on = (items) => () => go(items.find(({ at }) => at > moment.at)?.at ?? past.last);
-  const play = () => set({ plays: true, at: !source.isLive && moment.at >= past.last ? past.first : moment.at });
+  const play = () => set({ plays: true, at: !source.isLive && moment.isLatest ? past.first : moment.at });
   const share = () => {
     go(moment.at);
     const copied = navigator.clipboard?.writeText(location.href) ?? Promise.reject();
@@ -90,7 +89,7 @@ function timeControls({ past, moment, source, ui, set, go }, events) {
     button('event ›', on(events), { 'aria-label': 'Next event' }),
     h('input', slider),
     h('time', {}, timeWords(past, moment.at)),
-    source.isLive && button('Live', () => set({ at: undefined, plays: true }), { 'aria-pressed': String(ui.at === undefined) }),
+    source.isLive && button('Live', () => go(undefined), { 'aria-pressed': String(ui.at === undefined) }),
     button('Copy link', share),
     h('span', { role: 'status' }, !ui.plays && ui.hint));
 }
@@ -116,14 +115,21 @@ function clusterView(context, [title, view]) {
   return { content, events };
 }
 
+/** What the page cannot show of the moment that the reader has asked for. */
+function momentRemark({ past, moment, source, ui }) {
+  if (ui.at < past.first - TICK_MS) return remark('That moment is no longer kept, or is of an earlier run. This is the oldest one.');
+  const isOfMoment = !EXPLORER_PAGES.has(ui.view) || (!source.isLive && ui.view === 'transaction' && !ui.signature);
+  return !isOfMoment && !moment.isLatest && remark(`This page shows ${latestWords(source)}, not the moment on the slider.`);
+}
+
 function frame(context) {
   const { past, source, ui, set, go, open } = context;
   const alarm = (...parts) => h('div', { class: 'card alarm', role: 'alert' }, parts);
-  const alarms = h('div', {},
+  const alarms = (silent) => h('div', {},
     ui.trouble && alarm(ui.trouble),
-    source.silent?.length > 0 && remark(`Some details are missing: ${source.silent.map(({ name, why }) => `${name} ${why}`).join('; ')}.`),
+    h('div', { role: 'status' }, silent.length > 0 && remark(`Some details are missing: ${silent.map(({ name, why }) => `${name} ${why}`).join('; ')}.`)),
     past.broken && alarm(h('p', {}, past.broken.words), button('Go to that moment', () => go(past.broken.at))));
-  if (past.first > past.last) return [summary(context), alarms, h('main', {}, remark('Waiting for the first slot…'))];
+  if (past.first > past.last) return [summary(context), alarms([]), h('main', {}, remark('Waiting for the first slot…'))];
   const nodes = past.nodes.slice(ui.page * NODES_SHOWN, (ui.page + 1) * NODES_SHOWN);
   const views = past.isAlpenglow ? ALPENGLOW_VIEWS : VIEWS;
   const tab = ([name, [words]]) => {
@@ -139,9 +145,9 @@ function frame(context) {
     ? { content: h('article', {}, explorerPage({ ...context, nodes }), pager(context)), events: past.events.items }
     : clusterView({ ...context, nodes }, views.get(ui.view));
   const showsPresent = explorerPage && source.isLive && ui.at === undefined;
-  return [summary(context), alarms, h('main', {},
+  return [summary(context), alarms(source.takeSilent()), h('main', {},
     h('nav', { 'aria-label': 'Views' }, [...views].map(tab)),
-    h('div', {}, !showsPresent && timeControls(context, events)),
+    h('div', {}, !showsPresent && timeControls(context, events), momentRemark(context)),
     statusBanner(context),
     content)];
 }

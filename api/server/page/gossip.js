@@ -38,7 +38,7 @@ function gossipView(context) {
   const facts = table('Gossip connectivity', ['node', 'receives from', 'pushes to', 'cannot reach', 'peers known'], known.map(row));
   const others = names((node) => !node.gossip.last(moment.at));
   const unknown = known.length < nodes.length && h('p', {}, `Pushes from ${others} are unknown and not shown.`);
-  if (!known.length) return { main: h('p', {}, 'No gossip data at this moment.', !source.isLive && ' Chaos runs need --whole.') };
+  if (!known.length) return { main: h('p', {}, 'No gossip data at this moment.', !source.isLive && withCommands(` ${source.whyMissing('')}`)) };
 
   const symbols = Object.values(MESSAGE_KINDS).map(({ name, symbol }) => [symbol([10, 10]), `recent ${name}`]);
   return {

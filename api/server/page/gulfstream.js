@@ -1,7 +1,7 @@
 // Gulf Stream: forwarded transactions, drawn against the leader schedule.
 
-import { box, boxKey, figure, h, label, legend, line, lineKey, picture, remark, table } from './elements.js';
-import { nodeEvent } from './events.js';
+import { box, boxKey, figure, h, label, legend, line, lineKey, picture, remark, table, withCommands } from './elements.js';
+import { latestWords, nodeEvent } from './events.js';
 import { counted } from './explorer/values.js';
 import { rpcSlot } from './numbering.js';
 /** @import { Answer, ClusterEvent, Content, Context, Forwarding, Forwards, Member, View } from './explorer/types.js' */
@@ -74,7 +74,7 @@ export function gulfStreamView(context) {
   /** @type {Answer<Forwarding>[] | undefined} */
   const answers = source.ask('explore/gulfstream');
   if (!answers) return { main: remark('Querying the nodes…') };
-  if (!answers.length) return { main: h('p', {}, source.isLive ? 'No node responded.' : 'This file has no forwards. Chaos runs need --whole.') };
+  if (!answers.length) return { main: h('p', {}, withCommands(source.isLive ? 'No node responded.' : `This file has no forwards. ${source.whyMissing?.('No node responded.')}`)) };
 
   /** @type {NamedForwards[]} */
   const known = [];
@@ -99,9 +99,10 @@ export function gulfStreamView(context) {
     ],
     tables: [
       table('Totals since each node started', ['node', 'from RPC', 'forwards', 'retries', 'landed', 'lost', 'waiting'], totals),
+      !moment.isLatest && remark(`These totals are of ${latestWords(source)}, not of the moment on the slider.`),
       recent.length
         ? table('Recent forwards', ['slot', 'from', 'to leader', 'for slot', 'transactions'], recent)
-        : remark('Nothing has been forwarded.'),
+        : remark(moment.isLatest ? 'Nothing has been forwarded.' : 'No forward is known up to this moment. Nodes keep only their latest.'),
     ],
     events: forwardEvents(context, known),
   };

@@ -6,26 +6,35 @@ const KEPT_MS = 30 * 60_000;
 /** The part of the state that a link holds. */
 const LINKED = ['view', 'at', 'slot', 'shred', 'signature', 'address', 'node', 'commitment', 'outcome', 'program', 'before', 'skip', 'votes'];
 /** The part that is about one page, and ends with it. */
-const PASSING = ['searchProblem', 'heldFeed', 'airdrop', 'fix', 'followsTransfer', 'showsAllEvents', 'flamePath'];
+const PASSING = ['searchProblem', 'order', 'copied', 'followsTransfer', 'showsAllEvents', 'flamePath'];
 
 /** `at` is the moment that is shown; without it, the newest. */
-const ui = { view: 'time', plays: true, page: 0, link: [0, 1], oneWay: false, failures: 'all' };
+const ui = { view: 'time', plays: true, page: 0, link: [0, 1], oneWay: false, protocol: '', failures: 'all' };
 const root = document.getElementById('page');
 const packed = document.getElementById('recording').textContent;
 const source = packed ? await Recording.unpack(packed) : new Server(redraw);
 let past = new Past();
 let isDue = false;
 let revealedTab;
+/** The moment of the last frame. */
+let shownAt;
 
 const within = (at) => Math.min(past.last, Math.max(past.first, at));
-const go = (at) => set({ at: within(at), plays: false, hint: undefined, done: undefined });
+
+/** Pauses at a moment. Without one, follows the present. */
+function go(at) {
+  const target = at === undefined ? undefined : within(at);
+  if (target !== ui.at && target !== shownAt) forgetSlot(ui);
+  set({ at: target, plays: target === undefined, hint: undefined, order: undefined });
+}
 
 function set(changes) {
   Object.assign(ui, changes);
   const linked = LINKED.filter((name) => ui[name] && !(name === 'at' && ui.plays));
   redraw();
   try {
-    history.replaceState(null, '', `#${new URLSearchParams(linked.map((name) => [name, ui[name]]))}`);
+    // A paused feed belongs to its entry in the browser's history, so that the back button returns to it.
+    history.replaceState({ heldFeed: ui.heldFeed }, '', `#${new URLSearchParams(linked.map((name) => [name, ui[name]]))}`);
   } catch {
     // Some browsers refuse that while the slider is dragged.
   }
@@ -34,12 +43,13 @@ function set(changes) {
 /** Follows a link. Its token leaves the address, so that links to moments can be passed on. */
 function readAddress() {
   const named = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
-  if (named.token) sessionStorage.setItem('token', named.token);
+  // Other tabs need it too. It is valid only for this run, and only pages from this port can read it.
+  if (named.token) localStorage.setItem('token', named.token);
   const at = Number(named.at) || (source.isLive ? undefined : past.last);
   const view = VIEWS.has(named.view) || EXPLORER_PAGES.has(named.view) ? named.view : 'time';
   if (view !== ui.view || ['signature', 'address'].some((name) => named[name] !== ui[name])) scrollTo(0, 0);
   for (const name of PASSING) ui[name] = undefined;
-  set({ ...Object.fromEntries(LINKED.map((name) => [name, named[name]])), view, at, plays: !at });
+  set({ ...Object.fromEntries(LINKED.map((name) => [name, named[name]])), view, at, plays: !at, heldFeed: history.state?.heldFeed });
 }
 
 /** Goes to another page, so that the browser's back button returns to this one. */
@@ -63,12 +73,20 @@ function revealTab(width) {
   tab.parentElement.scrollLeft = tab.offsetLeft + tab.offsetWidth - width;
 }
 
+/** A past moment shows the server's diagnosis of it, so that every tab, link and saved file has the same. */
+function recallDiagnoses() {
+  const diagnoses = source.ask('diagnoses', shownAt > past.diagnosedUntil)?.[0]?.facts;
+  if (diagnoses) past.takeDiagnoses(diagnoses);
+}
+
 function redraw() {
   if (isDue) return;
   isDue = true;
   requestAnimationFrame(() => {
     isDue = false;
-    const moment = new Moment(past, within(ui.at ?? Infinity));
+    shownAt = within(ui.at ?? Infinity);
+    if (source.isLive && ui.at !== undefined) recallDiagnoses();
+    const moment = new Moment(past, shownAt);
     // The padding of the page and of a card, and its border.
     const width = root.clientWidth - 50;
     // A recording stays at its moment. A live explorer always shows the present.
@@ -91,12 +109,15 @@ async function follow(next) {
   let batch;
   try {
     batch = await source.notes(next);
-    if (batch.about.began !== past.about.began) past = new Past();
+    if (batch.about.began !== past.about.began) {
+      past = new Past();
+      source.startOver();
+    }
     past.take(batch);
     setNumbering(batch.numbering);
     if (!batch.more) past.diagnoses.add({ at: past.last, ...(await source.diagnosis()) });
     past.forget(past.last - KEPT_MS);
-    ui.trouble = undefined;
+    if (ui.trouble) Object.assign(ui, { trouble: undefined, order: undefined });
   } catch {
     ui.trouble = 'The cluster is not responding. The dashboard shows the last known state and keeps retrying.';
   }
@@ -105,9 +126,12 @@ async function follow(next) {
 }
 
 setNumbering(source.numbering);
-if (source.isLive) follow(0);
-else past.take(source.batch);
-for (const [at, diagnosis] of source.diagnoses ?? []) past.diagnoses.add({ at, ...diagnosis });
+if (source.isLive) {
+  follow(0);
+} else {
+  past.take(source.batch);
+  past.takeDiagnoses(source.diagnoses);
+}
 readAddress();
 addEventListener('hashchange', readAddress);
 new ResizeObserver(redraw).observe(root);

@@ -73,7 +73,7 @@ export function pruneEvents(messages) {
 /** @param {Context} context @param {Answer<GossipTraffic>[]} answers @param {Received[]} messages @returns {Content} */
 export function messageList({ past, moment, ui, set }, answers, messages) {
   // The nodes' totals are those of the present.
-  const isPresent = moment.at >= past.last;
+  const isPresent = moment.isLatest;
   const total = (/** @type {string} */ kind) => answers.reduce((all, { facts }) => all + facts.totals[kind], 0);
   const choice = (/** @type {Content} */ words, /** @type {string | undefined} */ messageKind) =>
     button(words, () => set({ messageKind }), { class: 'small-button', 'aria-pressed': String(messageKind === ui.messageKind) });
@@ -86,9 +86,14 @@ export function messageList({ past, moment, ui, set }, answers, messages) {
     [h('span', { class: 'flag' }, MESSAGE_KINDS[kind].name), ' ', withNames(text)],
   ];
   const chosen = messages.filter(({ at, kind }) => at <= moment.at && kind === (ui.messageKind ?? kind));
+  // Pushes are so frequent that a node evicts them long before its other messages.
+  const hasLostPushes = (/** @type {Answer<GossipTraffic>} */ { facts }) =>
+    facts.totals.push > 0 && !facts.messages.some(({ at, kind }) => kind === 'push' && at <= moment.at);
+  const evicted = isPresent ? [] : answers.filter(hasLostPushes).map(({ node }) => past.node(node).name);
   return h('div', { class: 'messages' },
     h('div', { class: 'row', role: 'group', 'aria-label': 'Filter messages' }, choice('all', undefined), choices),
     remark(ui.messageKind ? MESSAGE_KINDS[ui.messageKind].about : 'Pushes spread new values, pulls fetch what was missed, and prunes turn off redundant paths.'),
+    evicted.length > 0 && h('p', { class: 'warn' }, `The pushes that ${evicted.join(', ')} received at this moment are no longer kept.`),
     chosen.length
       ? table('Messages received', ['time', 'from and to', 'message'], chosen.slice(0, MESSAGES_LISTED).map(row))
       : h('p', {}, isPresent ? 'No node reports any.' : 'None are known up to this moment. Nodes keep only their latest messages.'));

@@ -13,9 +13,15 @@ class Moment {
     for (const level of ['clock', 'tip', 'confirmed', 'finalized']) {
       this[level] = Math.max(0, ...states.map((state) => state[level]));
     }
+    this.pausedAt = states.toSorted((a, b) => b.confirmed - a.confirmed)[0]?.paused_at;
     this.#grow();
     this.#weigh();
     this.#judge();
+  }
+
+  /** Whether the slider is at its end. Nodes answer questions about that moment only. */
+  get isLatest() {
+    return this.at >= this.past.last;
   }
 
   leader(slot) {
@@ -28,12 +34,13 @@ class Moment {
 
   condition(node) {
     const state = node.state.last(this.at);
-    const isHalted = this.past.diagnoses.last(this.at)?.state === 'halted';
+    const diagnosis = this.past.diagnoses.last(this.at);
+    const isHalted = diagnosis?.state === 'halted';
     const trouble = isHalted && state?.trouble === 'behind' ? undefined : state?.trouble;
     const withheld = withholdsVotes(this.network, node) ? 'withholding votes' : undefined;
     const refusal = this.lockout(node) ? 'locked out' : 'not voting';
     const held = state?.holds && (state.holds.some(({ duty }) => duty === 'vote') ? refusal : 'waiting');
-    const otherwise = isHalted ? 'halted' : this.#injected(node) ?? 'ok';
+    const otherwise = isHalted ? 'halted' : this.#injected(node) ?? (diagnosis && 'ok');
     return this.halted(node) ?? withheld ?? trouble ?? held ?? (state && otherwise);
   }
 

@@ -44,6 +44,12 @@ class Series {
     return this.items.slice(this.count(after), this.count(at));
   }
 
+  /** Replaces everything from the first of these items up to a time. */
+  replace(items, until) {
+    const first = this.count(items[0].at - 1);
+    this.items.splice(first, this.count(until) - first, ...items);
+  }
+
   /** Keeps what still holds at a time, and all that is later. */
   forget(at) {
     this.items.splice(0, this.count(at) - 1);
@@ -59,6 +65,8 @@ class Past {
   networks = new Series();
   events = new Series();
   diagnoses = new Series();
+  /** The time up to which the diagnoses are those that the server has worked out from all notes. */
+  diagnosedUntil = 0;
   broken;
   isAlpenglow = false;
   /** The name of the consensus protocol, once a note has shown it. */
@@ -81,6 +89,12 @@ class Past {
     });
     this.#byId = new Map(this.nodes.map((node) => [node.id, node]));
     for (const note of notes) this.#note(note);
+  }
+
+  takeDiagnoses({ changes, until }) {
+    if (!changes.length || until <= this.diagnosedUntil) return;
+    this.diagnosedUntil = until;
+    this.diagnoses.replace(changes.map(([at, diagnosis]) => ({ at, ...diagnosis })), until);
   }
 
   #note({ at, node: id, what, code }) {

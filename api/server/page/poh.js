@@ -1,10 +1,11 @@
 // Proof of History: the ticks of one block, and the entries between them.
 
-import { badge, box, boxKey, button, figure, h, label, legend, line, picture, question, remark, table } from './elements.js';
+import { badge, box, boxKey, button, figure, h, label, legend, line, picture, question, remark, table, withCommands } from './elements.js';
 import { nodeEvent } from './events.js';
 import { isSlot, slotLink } from './explorer/links.js';
 import { counted } from './explorer/values.js';
 import { rpcSlot } from './numbering.js';
+import { chooseSlot, laterBlockRemark, shownSlot } from './slots.js';
 /** @import { Answer, Content, Context, PohBlock, PohEntry, View } from './explorer/types.js' */
 
 const CHAIN_ROW_HEIGHT = 96;
@@ -114,27 +115,28 @@ function blockChain(context, block) {
 
 /** @param {Context} context @returns {View} */
 export function pohView(context) {
-  const { past, moment, source, ui, set } = context;
-  const show = (/** @type {string | number} */ slot) => set({ slot: String(slot).replace(/[\s,_']/g, ''), followsTransfer: false });
+  const { past, moment, source } = context;
+  const show = (/** @type {string | number} */ slot) => chooseSlot(context, slot);
   const blocks = moment.tree.slice(0, -1);
-  if (!ui.slot && blocks.length) set({ slot: String(rpcSlot(blocks[blocks.length - 1].slot)) });
+  const shown = shownSlot(context, blocks.at(-1)?.slot) ?? '';
   const jump = (/** @type {string} */ words, /** @type {{ slot: number } | undefined} */ block) =>
     button(words, () => block && show(rpcSlot(block.slot)), { disabled: !block });
-  const head = question('Slot', ui.slot ?? '', show,
+  const head = question('Slot', shown, show,
     jump('Newest', blocks.at(-1)), jump('Newest with transactions', blocks.findLast(({ transactions }) => transactions > 0)));
   const events = past.blocks.between(0, Infinity).filter(({ transactions }) => transactions > 0).map(({ at, key: [slot], transactions }) =>
     nodeEvent(at, `${moment.leader(slot)?.name ?? 'the leader'} recorded ${counted(transactions, 'transaction')} in slot ${rpcSlot(slot)}`));
-  const say = (/** @type {string} */ words) => ({ main: [head, h('p', {}, words)], events });
-  if (!isSlot(ui.slot)) return say('The slot must be a whole number, such as 40.');
+  const say = (/** @type {string} */ words) => ({ main: [head, h('p', {}, withCommands(words))], events });
+  if (!shown) return say('No block has been built up to this moment.');
+  if (!isSlot(shown)) return say('The slot must be a whole number, such as 40.');
 
   /** @type {Answer<PohBlock>[] | undefined} */
-  const answers = source.ask(`explore/poh/${Number(ui.slot)}`, Number(ui.slot) > rpcSlot(moment.finalized));
+  const answers = source.ask(`explore/poh/${Number(shown)}`, Number(shown) > rpcSlot(moment.finalized));
   if (!answers) return say('Querying the nodes…');
   if (!answers.length) {
-    return say(source.isLive ? `No running node has a block in slot ${ui.slot}. It was skipped, is in the future, or was purged.`
-      : `This file has no entries for slot ${ui.slot}. It keeps only the newest blocks; chaos runs need --whole.`);
+    return say(source.isLive ? `No running node has a block in slot ${shown}. It was skipped, is in the future, or was purged.`
+      : `This file has no entries for slot ${shown}. ${source.whyMissing?.('The slot was skipped, or is far from any fault and from the end.')}`);
   }
 
   const block = answers[0].facts;
-  return { main: [head, blockChain(context, block)], tables: entryTable(block), events };
+  return { main: [head, laterBlockRemark(context, shown), blockChain(context, block)], tables: entryTable(block), events };
 }

@@ -5,14 +5,10 @@ const FRESH_MS = 1000;
 /** Answers that are large, expensive or constant stay for longer. */
 const FRESH_MS_BY_PATH = [
   ['shreds/', 15_000], ['explore/poh/', 15_000], ['explore/abilities', 15_000], ['explore/holdings/', 3000],
-  ['explore/debug/', 15_000],
+  ['explore/debug/', 15_000], ['diagnoses', Infinity],
   // Asking again could only lose the messages that have been evicted since.
   ['explore/gossip?until', Infinity],
 ];
-/** What the server answers without asking the nodes. */
-const OWN_PATHS = /^(notes|diagnosis|act|explore\/abilities)/;
-/** How long silent nodes are named: a little longer than any view waits before it asks again. */
-const SILENCE_SHOWN_MS = 20_000;
 const PATIENCE_MS = 70_000;
 /** Questions whose answers are kept: more than one view asks at once. The least recently asked is evicted. */
 const ASKED_MAX = 32;
@@ -34,9 +30,9 @@ function cached(cache, path, create) {
 
 class Server {
   isLive = true;
-  /** The nodes that were missing from the latest answer, and when it arrived. */
-  #silence = { nodes: [], at: 0 };
   #asked = new Map();
+  /** The questions of the frame that is being drawn. */
+  #shown = new Set();
   #pending = 0;
 
   constructor(changed) {
@@ -45,17 +41,21 @@ class Server {
 
   async #fetch(path, options) {
     const response = await fetch(`/watch/${path}`, { signal: AbortSignal.timeout(PATIENCE_MS), ...options });
-    if (!OWN_PATHS.test(path)) this.#silence = { nodes: JSON.parse(response.headers.get('x-sundog-silent') ?? '[]'), at: Date.now() };
     if (!response.ok) throw new Error(await response.text());
-    return /^(explore|transaction)\//.test(path) ? parseExactly(await response.text()) : response.json();
+    return response;
   }
 
-  notes(next) {
-    return this.#fetch(`notes/${next}`);
+  async notes(next) {
+    return (await this.#fetch(`notes/${next}`)).json();
   }
 
-  diagnosis() {
-    return this.#fetch('diagnosis');
+  async diagnosis() {
+    return (await this.#fetch('diagnosis')).json();
+  }
+
+  /** Forgets the answers, because they are of an earlier run. */
+  startOver() {
+    this.#asked.clear();
   }
 
   /**
@@ -64,41 +64,59 @@ class Server {
    */
   ask(path, isChanging = false) {
     const [, freshMs] = FRESH_MS_BY_PATH.find(([start]) => path.startsWith(start)) ?? [path, FRESH_MS];
-    return this.#ask(path, ({ answers }) => (answers?.length && !isChanging ? freshMs : FRESH_MS));
+    // A node that was silent may be back.
+    const lasts = ({ answers, silent }) => answers?.length && !isChanging && (!silent.length || freshMs === Infinity);
+    const asked = this.#ask(path, (entry) => (lasts(entry) ? freshMs : FRESH_MS));
+    this.#shown.add(asked);
+    return asked.answers;
   }
 
   /** Like `ask`, for the rows of a list: one at a time and rarely, so that they leave the connections to the notes. */
   askWhenIdle(path) {
-    return this.#pending ? this.#asked.get(path)?.answers : this.#ask(path, () => 15 * FRESH_MS);
+    return (this.#pending ? this.#asked.get(path) : this.#ask(path, () => 15 * FRESH_MS))?.answers;
   }
 
   #ask(path, freshMs) {
-    const asked = cached(this.#asked, path, () => ({ at: 0 }));
-    if (asked.at + freshMs(asked) <= Date.now()) {
-      asked.at = Infinity;
-      this.#pending += 1;
-      this.#fetch(path, { headers: { 'x-sundog-silent': '1' } }).catch(() => asked.answers).then((answers) => {
-        this.#pending -= 1;
-        Object.assign(asked, { answers, at: Date.now() });
-        this.changed();
-      });
-    }
-    return asked.answers;
+    const asked = cached(this.#asked, path, () => ({ at: -Infinity, silent: [] }));
+    if (!asked.isPending && asked.at + freshMs(asked) <= Date.now()) this.#refresh(path, asked);
+    return asked;
   }
 
-  get silent() {
-    return Date.now() - this.#silence.at < SILENCE_SHOWN_MS ? this.#silence.nodes : [];
+  async #refresh(path, asked) {
+    asked.isPending = true;
+    this.#pending += 1;
+    try {
+      const response = await this.#fetch(path, { headers: { 'x-sundog-silent': '1' } });
+      asked.answers = parseExactly(await response.text());
+      asked.silent = JSON.parse(response.headers.get('x-sundog-silent') ?? '[]');
+    } catch {
+      // The last answers stay, and the page says that the cluster is not responding.
+    }
+    Object.assign(asked, { isPending: false, at: Date.now() });
+    this.#pending -= 1;
+    this.changed();
+  }
+
+  /** The nodes that are missing from the answers that were asked for since the last call. */
+  takeSilent() {
+    const silent = new Map([...this.#shown].flatMap((asked) => asked.silent).map((silence) => [silence.name, silence]));
+    this.#shown.clear();
+    return [...silent.values()];
   }
 
   get token() {
-    return sessionStorage.getItem('token');
+    return localStorage.getItem('token');
   }
 
   /** Gives an order, and tells what came of it. */
-  act(order) {
+  async act(order) {
     const headers = { 'content-type': 'application/json', 'x-sundog-token': this.token };
-    const done = this.#fetch('act', { method: 'POST', headers, body: JSON.stringify(order) });
-    return done.catch(({ message }) => ({ ok: false, message }));
+    try {
+      return await (await this.#fetch('act', { method: 'POST', headers, body: JSON.stringify(order) })).json();
+    } catch ({ name, message }) {
+      // Any other error is the browser's own, such as "Failed to fetch".
+      return { ok: false, message: name === 'Error' ? message : 'The cluster did not respond, so the outcome of this command is unknown.' };
+    }
   }
 }
 
@@ -118,5 +136,14 @@ class Recording {
 
   askWhenIdle(path) {
     return this.ask(path);
+  }
+
+  takeSilent() {
+    return this.silent;
+  }
+
+  /** Why the file has nothing on a subject: `reason`, unless its simulation had no shreds or transactions at all. */
+  whyMissing(reason) {
+    return 'explore/gulfstream' in this.answers ? reason : 'It is of a simulation of consensus alone, not of full validators as with `sundog sim --chaos --whole`.';
   }
 }

@@ -2,16 +2,16 @@
 
 import { button, figure, h } from './elements.js';
 import { card, chosenNode } from './explorer/viewpoint.js';
-/** @import { Answer, Content, Context, Section, Step, Trace } from './explorer/types.js' */
+/** @import { Answer, Content, Context, Section, Step, Trace, TransactionPage } from './explorer/types.js' */
 
 const TONE_COLOURS = { plain: 'grey', good: 'good', waiting: 'warn', bad: 'bad' };
 const FORK_COLOURS = { won: 'good', lost: 'bad', open: 'warn' };
 
-/** @param {Context} context @param {string} signature @returns {Section[]} */
-export function sectionsOf({ source }, signature) {
-  /** @type {Answer<Section[]>[] | undefined} */
+/** @param {Context} context @param {string} signature @returns {TransactionPage | undefined} */
+export function askTransaction({ source }, signature) {
+  /** @type {Answer<TransactionPage>[] | undefined} */
   const answers = source.ask(`trace/${signature}`);
-  return answers?.[0]?.facts ?? [];
+  return answers?.[0]?.facts;
 }
 
 /** @param {Step[]} steps @returns {Content} */
@@ -22,11 +22,11 @@ export function stepList(steps) {
 
 /**
  * A column for each mechanism, or for each fork if the transaction was on several.
- * @param {Context} context @param {string} signature @param {Trace['blocks']} blocks @returns {Content}
+ * @param {Context} context @param {Section[]} all @param {Trace['blocks']} blocks @returns {Content}
  */
-export function timelineCard(context, signature, blocks) {
+export function timelineCard(context, all, blocks) {
   const chosen = chosenNode(context);
-  const sections = sectionsOf(context, signature)
+  const sections = all
     .map((section) => ({ ...section, steps: section.steps.filter(({ nodes }) => !chosen || nodes.includes(chosen.id)) }))
     .filter(({ steps }) => steps.length);
   if (!sections.length) return undefined;

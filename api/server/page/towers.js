@@ -79,7 +79,7 @@ function towerPicture(moment, node, width) {
 function towersView({ moment, nodes, width, ui, set }) {
   const tile = (node) => h('section', {},
     h('h3', { class: node.colour }, `${node.name}, ${figure(node.share)} % of the stake`),
-    h('p', { class: 'reason' }, votingWords(moment, node)),
+    h('p', { class: 'reason' }, withCommands(votingWords(moment, node))),
     towerPicture(moment, node, tileWidth(width, 320, Math.max(3, nodes.length))));
   const chosen = nodes.find(({ name }) => name === ui.tower) ?? nodes[0];
   const choice = ({ name }) => button(name, () => set({ tower: name }), { 'aria-pressed': String(name === chosen.name) });

@@ -1,12 +1,13 @@
 // The button that sends a transfer, and what each mechanism does with that transfer.
 
-import { button, h, remark } from './elements.js';
+import { h, remark, withCommands } from './elements.js';
 import { hindrance } from './explorer/actions.js';
 import { hrefOf, isSignature } from './explorer/links.js';
-import { standingRank } from './explorer/rows.js';
-import { card } from './explorer/viewpoint.js';
-import { sectionsOf, stepList } from './timeline.js';
-/** @import { Answer, Content, Context, Trace } from './explorer/types.js' */
+import { card, chosenNode } from './explorer/viewpoint.js';
+import { give, isInProgress, orderButton, resultOf } from './orders.js';
+import { BLOCK_TABS } from './slots.js';
+import { askTransaction, stepList } from './timeline.js';
+/** @import { Content, Context } from './explorer/types.js' */
 
 /** @type {Record<string, { mechanisms: string[], invitation: string } | undefined>} Each tab's part of a timeline. */
 const LESSONS = {
@@ -19,35 +20,42 @@ const LESSONS = {
 
 /** @param {Context} context @returns {Content} The button, and the reason if it fails. */
 export function transferButton(context) {
-  const { source, ui, set, open } = context;
+  const { ui, set, open } = context;
   const send = async () => {
-    set({ at: undefined, plays: true, followsTransfer: true, transfer: { isSending: true } });
-    const { ok, message } = await source.act({ verb: 'transfer' });
+    set({ at: undefined, plays: true, transfer: undefined });
+    // The mechanisms' tabs have no choice of node, although their links keep the explorer's.
+    const node = ui.view === 'transaction' ? chosenNode(context)?.place : undefined;
+    const { ok, message } = await give(context, 'transfer', { verb: 'transfer', node });
+    if (!ok) return;
+
     const signature = message.split(' ').find(isSignature);
-    set({ transfer: ok ? { signature } : { problem: message } });
-    if (ok && ui.view === 'transaction') open({ view: 'transaction', signature });
+    set({ transfer: { signature, newToTabs: new Set(BLOCK_TABS.filter((tab) => tab !== ui.view)) }, followsTransfer: true });
+    if (ui.view === 'transaction') open({ view: 'transaction', signature });
   };
   const hindered = hindrance(context);
+  const result = resultOf(context, 'transfer');
+  const disabled = Boolean(hindered) || isInProgress(context, 'transfer');
   return [
-    button('Send a transfer', send, { class: 'primary', disabled: Boolean(hindered || ui.transfer?.isSending), title: hindered }),
-    h('span', { role: 'status', class: 'bad' }, ui.transfer?.problem),
+    orderButton('Send a transfer', send, { class: 'primary', disabled, title: hindered?.replaceAll('`', '') }),
+    h('span', { role: 'status', class: 'bad' }, result?.ok === false && withCommands(result.message)),
   ];
 }
 
 /**
- * Turns PoH and Turbine to the transfer's block, unless the reader has chosen another.
+ * Turns PoH and Turbine to the transfer's block, the first time that each is open.
  * @param {Context} context
  */
-export function followTransfer({ source, ui, set }) {
-  const { transfer, view } = ui;
-  if (!transfer?.signature || (view !== 'poh' && view !== 'turbine')) return;
+export function followTransfer(context) {
+  const { ui, set } = context;
+  const { transfer, view = '' } = ui;
+  if (!transfer || !BLOCK_TABS.includes(view)) return;
+  if (transfer.newToTabs.delete(view) && !ui.slot) ui.followsTransfer = true;
+  if (!ui.followsTransfer) return;
 
-  /** @type {Answer<Trace>[]} */
-  const answers = source.ask(`transaction/${transfer.signature}`) ?? [];
-  const blocks = answers.flatMap(({ facts }) => facts.blocks).filter(({ standing, shred }) => standing !== 'rolled-back' && shred !== null);
-  const [best] = blocks.sort((a, b) => standingRank(b.standing) - standingRank(a.standing));
-  if (!ui.slot) ui.followsTransfer = true;
-  if (best && ui.followsTransfer && ui.slot !== String(best.slot)) set({ slot: String(best.slot), shred: `data ${best.shred}` });
+  const page = askTransaction(context, transfer.signature);
+  const slot = page?.outcome.slot;
+  const block = page?.nodes.flatMap(({ facts }) => facts.blocks).find((each) => each.slot === slot && each.shred !== null);
+  if (block && ui.slot !== String(slot)) set({ slot: String(slot), shred: `data ${block.shred}` });
 }
 
 /** @param {Context} context @returns {Content} The button, and the steps of the last transfer that belong to this tab. */
@@ -59,11 +67,11 @@ export function transferCard(context) {
   const signature = ui.transfer?.signature;
   const head = h('div', { class: 'row' },
     transferButton(context),
-    h('span', { class: 'grey wide' }, hindrance(context) ?? lesson.invitation),
+    h('span', { class: 'grey wide' }, withCommands(hindrance(context) ?? lesson.invitation)),
     signature && h('a', { href: hrefOf({ view: 'transaction', signature }), title: signature }, 'Its whole timeline'));
   if (!signature) return card('Your transfer', head);
 
-  const steps = sectionsOf(context, signature).flatMap((section) => section.steps).filter(({ at }) => (at ?? 0) <= moment.at);
+  const steps = (askTransaction(context, signature)?.sections ?? []).flatMap((section) => section.steps).filter(({ at }) => (at ?? 0) <= moment.at);
   const own = steps.filter(({ mechanism }) => lesson.mechanisms.includes(mechanism));
   const last = steps.at(-1);
   return card('Your transfer', head,

@@ -112,25 +112,26 @@ function turbineRemark({ nodes }) {
   return remark([
     nodes.every(({ direct }) => direct)
       ? 'On an instant chain, the leader sends every shred straight to every node, so there is no tree.'
-      : 'Each shred travels down its own tree, and any 32 of an FEC set’s 64 shreds recover the rest.',
+      : 'Each shred travels down its own tree, and any 32 of an FEC set’s 64 shreds recover the rest. This tab counts only data shreds.',
     padding > 0 && ` This block is padded with ${counted(padding, 'empty data shred')}; rebuilding those is no sign of loss.`,
   ]);
 }
 
-function turbineView({ past, moment, source, nodes, width, ui, set }) {
-  const show = (slot) => set({ slot: String(slot).replace(/[\s,_']/g, ''), shred: undefined, followsTransfer: false });
-  const newest = rpcSlot(moment.tree.findLast(({ slot }) => slot < moment.confirmed)?.slot);
-  if (!ui.slot && newest) set({ slot: String(newest) });
-  const slot = ui.slot ?? '0';
-  const head = question('Slot', slot, show, button('Newest', () => show(newest ?? 0)));
-  const say = (words) => ({ main: [head, h('p', {}, words)] });
+function turbineView(context) {
+  const { past, moment, source, nodes, width, ui, set } = context;
+  const show = (slot) => chooseSlot(context, slot);
+  const newest = moment.tree.findLast(({ slot }) => slot < moment.confirmed)?.slot;
+  const slot = shownSlot(context, newest) ?? '';
+  const head = question('Slot', slot, show, button('Newest', () => show(rpcSlot(newest) ?? '')));
+  const say = (words) => ({ main: [head, h('p', {}, withCommands(words))] });
+  if (!slot) return say('No block has been confirmed up to this moment.');
   if (!/^\d{1,15}$/.test(slot)) return say('The slot must be a whole number, such as 40.');
   const isSpreading = nodes.some((node) => !moment.halted(node) && rpcSlot(node.state.last(past.last - 2 * FRESH_MS)?.tip) < Number(slot));
   const answers = source.ask(`shreds/${Number(slot)}`, isSpreading);
   if (!answers) return say('Querying the nodes…');
   if (!answers.length) {
     return say(source.isLive ? `No running node has shreds for slot ${slot}. It was skipped, is in the future, or was purged.`
-      : `This file has no shreds for slot ${slot}. It keeps only the newest blocks; chaos runs need --whole.`);
+      : `This file has no shreds for slot ${slot}. ${source.whyMissing('The slot was skipped, or is too old.')}`);
   }
   const spread = spreadOf(past, answers);
   const [rows, all] = [spread.nodes.filter(({ node }) => nodes.includes(node)), [...spread.shreds.keys()]];
@@ -144,5 +145,5 @@ function turbineView({ past, moment, source, nodes, width, ui, set }) {
     h('section', {},
       h('div', { class: 'row' }, h('h3', { class: 'wide' }, `The path of ${shred?.replace(' ', ' shred ')}`), step('Previous', -1), step('Next', 1)),
       treePicture(spread.leader, hops, half)));
-  return { main: [head, turbineRemark(spread), key, tiles], tables: turbineTables(spread, rows, hops, set), events: rows.flatMap((row) => shredEvents(slot, row)) };
+  return { main: [head, laterBlockRemark(context, slot), turbineRemark(spread), key, tiles], tables: turbineTables(spread, rows, hops, set), events: rows.flatMap((row) => shredEvents(slot, row)) };
 }

@@ -57,8 +57,33 @@ impl Ledger {
         page: &Page,
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Vec<AddressRecord>, LedgerError> {
+        self.address_records(address, self.places_of(address, page, on_fork)?)
+    }
+
+    /// The same from before a slot and an index in its block, where there need not be a transaction.
+    ///
+    /// # Errors
+    /// If the store fails or something does not decode.
+    pub fn signatures_before(
+        &self,
+        address: &Pubkey,
+        before: (Slot, u32),
+        limit: usize,
+        on_fork: &dyn Fn(Slot) -> bool,
+    ) -> Result<Vec<AddressRecord>, LedgerError> {
+        let query = Query {
+            address,
+            before,
+            until: None,
+            limit: limit.min(HISTORY_LIMIT),
+            on_fork,
+        };
+        self.address_records(address, query.places(self)?)
+    }
+
+    fn address_records(&self, address: &Pubkey, places: Vec<Place>) -> Result<Vec<AddressRecord>, LedgerError> {
         let (mut found, mut reader) = (Vec::<AddressRecord>::new(), TransactionReader::new(self));
-        for (slot, index) in self.places_of(address, page, on_fork)? {
+        for (slot, index) in places {
             // The block may have been removed or replaced in the meantime.
             let record = reader.get((slot, index))?;
             let Some(record) = record.filter(|record| record.addresses().any(|named| named == address)) else {
@@ -111,12 +136,7 @@ impl Ledger {
             limit: page.limit.min(HISTORY_LIMIT),
             on_fork,
         };
-        let mut places = query.indexed(self)?;
-        places.extend(query.standalone(self)?);
-        places.sort_unstable_by(|one, other| other.cmp(one));
-        places.dedup();
-        places.truncate(query.limit);
-        Ok(places)
+        query.places(self)
     }
 }
 
@@ -130,6 +150,15 @@ struct Query<'a> {
 }
 
 impl Query<'_> {
+    fn places(&self, ledger: &Ledger) -> Result<Vec<Place>, LedgerError> {
+        let mut places = self.indexed(ledger)?;
+        places.extend(self.standalone(ledger)?);
+        places.sort_unstable_by(|one, other| other.cmp(one));
+        places.dedup();
+        places.truncate(self.limit);
+        Ok(places)
+    }
+
     fn indexed(&self, ledger: &Ledger) -> Result<Vec<Place>, LedgerError> {
         let (mut found, mut blocks) = (Vec::new(), 0);
         let (mut current, mut is_on_fork) = (None, false);

@@ -22,7 +22,8 @@ const REPLIES: &str = "
     Answer=Answer Silence=Silence Call=Call Details=InstructionDetails+InstructionAccount
     Explanation=Explanation+ExplainedError+Balance+TokenChange LostFork=LostFork Failure=FailureReport
     Trace=TransactionReport Mark=Mark TracedBlock=BlockReport Rejection=Rejection Bundle=Bundle
-    Shreds=ShredsReport Arrival=Arrival Row=Row Rows=FeedPage Feed=FeedPage History=HistoryPage Invalid=Invalid
+    Shreds=ShredsReport Arrival=Arrival Row=Row+ListedRow Listing=Listing List=List FeedCoverage=FeedCoverage
+    Verdict=Verdict TransactionPage=TransactionPage+NodeView Section=Section+Fork Invalid=Invalid
     Block=BlockSummary+Reward SlotFacts=SlotPage+SlotContents AccountState=AccountState AccountFacts=AccountPage+Level
     Holdings=HoldingsPage+OwnedAccount+TokenAccount Step=Step GossipMessage=GossipMessage GossipTraffic=GossipReport
     PohEntry=PohEntry PohBlock=PohBlock+PohSlot Forwards=Forwards Forwarding=GulfStreamReport+Totals Excerpt=Source
@@ -30,7 +31,7 @@ const REPLIES: &str = "
     Divergence=Divergence+Run+Place+AccountChange DebugReport=Report+Program+Failure+Place
     GateMoment=Moment FeatureGate=Gate+SlotTimeChange FeatureReport=FeatureReport";
 /// The script's own state, and JSON that has no struct.
-const OTHERS: &str = "Member Result ClusterEvent NotedBlock Context View Flame Section Decoded IdlOutline";
+const OTHERS: &str = "Member Result ClusterEvent NotedBlock Context View Flame Decoded IdlOutline";
 
 /// The serialized fields of each struct.
 fn structs() -> BTreeMap<String, BTreeSet<String>> {

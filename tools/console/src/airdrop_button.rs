@@ -5,6 +5,8 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Deserialize;
 use std::time::Duration;
 use sundog_client::Client;
+use sundog_reports::queries::text::grouped;
+use sundog_rpc::Commitment;
 use sundog_types::Pubkey;
 
 /// How long an airdrop may take to be confirmed. The dashboard waits for 70 seconds.
@@ -36,6 +38,16 @@ impl Airdrop {
             None => cluster.own_awake().next().context("no node is running; restart one")?,
         };
         let client = Client::new(&node.rpc).as_app();
+
+        // The faucet would sign it anyway, and it would fail in a block.
+        let minimum = client.rent_minimum(0)?;
+        ensure!(
+            lamports >= minimum || client.balance(&address, Commitment::Processed)? > 0,
+            "a new account needs {} lamports to be rent-exempt; airdrop at least {} SOL",
+            grouped(minimum),
+            minimum as f64 / 1e9
+        );
+
         let signature = transfer::airdrop(cluster, &client, &address, lamports)?;
 
         let Some(status) = client.confirm(&signature, CONFIRMATION_TIMEOUT)? else {

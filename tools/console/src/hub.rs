@@ -6,13 +6,15 @@ use crate::{
     clock_shift,
     cluster::{Cluster, urls::Urls},
     control::{self, Request},
+    link_button,
     nodes::Nodes,
     relay::Relay,
     saturation::SaturationWatch,
-    transfer,
+    transfer_button::Transfer,
 };
+use anyhow::Context as _;
 use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -20,12 +22,16 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_client::dashboard::{Outcome, Remote, Source, Stock};
+use sundog_faults::LinkOrder;
 use sundog_os::{
     clock::unix_ms,
     usage::{Gauge, load_average},
 };
 use sundog_reports::{
-    queries::{Answer, Facts as _, NodeId, Numbering, Question, Unanswered, pages::Abilities, subject::Subject},
+    queries::{
+        Answer, Facts as _, NodeId, Numbering, Question, Silence, Source as _, Unanswered, pages::Abilities,
+        subject::Subject,
+    },
     telemetry::{About, Batch, Cause, Hold, Journal, Member, Note, NoteKind, OverloadWatch, State},
 };
 use sundog_server::dashboard::{Control, Lookup, Site};
@@ -295,18 +301,25 @@ impl Hub {
     fn carry_out(&self, order: &[u8]) -> anyhow::Result<String> {
         let invalid = |error| anyhow::anyhow!("invalid command: {error}");
         let order: Value = serde_json::from_slice(order).map_err(invalid)?;
-        if order["verb"] == "airdrop" {
-            let cluster = lock(&self.gathered).cluster.clone();
-            return Airdrop::deserialize(order).map_err(invalid)?.run(&cluster);
-        }
-        if order["verb"] == "transfer" {
-            anyhow::ensure!(
-                order == json!({"verb": "transfer"}),
-                "invalid command: `transfer` takes no other fields"
-            );
-            let cluster = lock(&self.gathered).cluster.clone();
-            let (signature, node) = transfer::send(&self.layout, &cluster, None)?;
-            return Ok(format!("sent a transfer to {node}: {signature}"));
+        let cluster = lock(&self.gathered).cluster.clone();
+        match order["verb"].as_str() {
+            Some("airdrop") => return Airdrop::deserialize(order).map_err(invalid)?.run(&cluster),
+            Some("transfer") => {
+                return Transfer::deserialize(order)
+                    .map_err(invalid)?
+                    .run(&self.layout, &cluster);
+            }
+            Some("impair") => {
+                let added = LinkOrder::deserialize(order).map_err(invalid)?;
+                let mut answers = Vec::new();
+                for order in link_button::orders(&added, &cluster.network, cluster.nodes.len()) {
+                    answers.push(control::ask(&self.layout, &Request::Link(order))?);
+                }
+                return answers
+                    .pop()
+                    .context("there is no such link; choose two different nodes");
+            }
+            _ => {}
         }
 
         // A setup names a program to run, and the dashboard may be open to other machines.
@@ -409,7 +422,17 @@ impl Hub {
     }
 
     fn nodes(&self) -> Nodes {
-        Nodes::of(&lock(&self.gathered).cluster).expect("the hub has parsed these identities")
+        let cluster = &lock(&self.gathered).cluster;
+        let nodes = Nodes::of(cluster).expect("the hub has parsed these identities");
+
+        // The dashboard has a row for every node, so it must say why some of them stay empty.
+        for node in cluster.nodes.iter().filter(|node| node.client.is_some()) {
+            nodes.miss(Silence {
+                name: node.name.clone(),
+                why: "runs Agave, which reports only its slots and votes".to_owned(),
+            });
+        }
+        nodes
     }
 }
 

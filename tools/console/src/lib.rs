@@ -36,6 +36,7 @@ pub mod faucet;
 pub mod hub;
 mod interrupt;
 mod layout;
+mod link_button;
 pub mod nodes;
 pub mod orders;
 pub mod recording;
@@ -45,6 +46,7 @@ mod saturation;
 pub mod server;
 pub mod staking;
 pub mod transfer;
+mod transfer_button;
 pub mod workspace;
 
 pub use address::address;

@@ -82,7 +82,8 @@ pub fn gather(
     });
     recording.add_mechanisms(|path| ask(&format!("explore/{path}")));
 
-    for silence in missing.silent() {
+    recording.silent = missing.silent();
+    for silence in &recording.silent {
         spinner.tell(format_args!("the recording lacks some details, because {silence}"));
     }
     if details.skipped > 0 {

@@ -27,6 +27,10 @@ const HASHES_MAX: usize = 256;
 const FAILURES_MAX: usize = 16;
 /// How often gossip is noted, in milliseconds.
 const GOSSIP_EVERY_MS: u64 = 2_000;
+/// The most events that wait for replay to reach their slot. Further ones are noted at once.
+const EARLY_EVENTS_MAX: usize = 256;
+/// How long they wait at most, in milliseconds, since a halted node never gets there.
+const EARLY_EVENT_WAIT_MS: u64 = 20_000;
 
 /// Turns a node's effects into notes.
 pub struct Observer {
@@ -37,6 +41,8 @@ pub struct Observer {
     leaders_end: u64,
     /// When gossip was last noted, in milliseconds since the Unix epoch.
     gossip_at: u64,
+    /// Events whose slots have no known number yet, and when they happened.
+    early_events: Vec<(u64, Event)>,
 }
 
 impl Observer {
@@ -49,6 +55,7 @@ impl Observer {
             hashes: BoundedMap::new(HASHES_MAX, Evict::Lowest),
             leaders_end: 0,
             gossip_at: 0,
+            early_events: Vec::new(),
         }
     }
 
@@ -130,10 +137,17 @@ impl Observer {
             finalized: view.finalized.slot().get(),
             holds: view.holds.clone(),
             trouble: problem(view).map(str::to_owned),
+            paused_at: self.vote_observer.timeline.paused_at(),
         };
+        let slot_time = view.confirmed.slot_time(view.confirmed.slot()).duration;
         let totals = Totals {
             blocks: view.confirmed.block_height(),
             transactions: view.confirmed.transaction_count(),
+            slot_ms: if view.confirmed.is_instant() {
+                0
+            } else {
+                slot_time.as_millis() as u64
+            },
         };
         let decision = view.vote_view.tower().and_then(|tower| tower.decision.as_ref());
         self.vote_observer.reached(state, totals, decision);
@@ -149,6 +163,19 @@ impl Observer {
             self.vote_observer.note(NoteKind::Round(round.clone()));
         }
         self.view = Some(Arc::clone(view));
+
+        let now = self.vote_observer.at;
+        let is_due =
+            |(at, event): &mut (u64, Event)| !is_early(event, view) || now.abs_diff(*at) >= EARLY_EVENT_WAIT_MS;
+        for (_, event) in Vec::from_iter(self.early_events.extract_if(.., is_due)) {
+            self.note_event(&event);
+        }
+    }
+
+    fn note_event(&mut self, event: &Event) {
+        if let Some(note) = describe(event, &self.vote_observer.timeline) {
+            self.vote_observer.note(note);
+        }
     }
 
     fn note_gossip(&mut self, view: &View) {
@@ -216,11 +243,10 @@ impl Observer {
                     tower: Vec::new(),
                 }));
             }
-            _ => {
-                if let Some(note) = describe(event, &self.vote_observer.timeline) {
-                    self.vote_observer.note(note);
-                }
+            (_, Some(view)) if is_early(event, view) && self.early_events.len() < EARLY_EVENTS_MAX => {
+                self.early_events.push((self.vote_observer.at, event.clone()));
             }
+            _ => self.note_event(event),
         }
     }
 
@@ -254,6 +280,15 @@ impl Observer {
             self.vote_observer.made(*slot, meta.parent);
         }
     }
+}
+
+/// Whether a node that is catching up has heard of a slot that may follow a time travel which it has not replayed yet.
+fn is_early(event: &Event, view: &View) -> bool {
+    let (Event::Duplicate { slot, .. } | Event::Dead { slot, .. }) = event else {
+        return false;
+    };
+    let is_catching_up = view.catching_up.is_some() || matches!(view.health(), Health::Behind(_) | Health::Unknown);
+    is_catching_up && *slot > view.processed.slot() && view.confirmed.cheats().timeline().is_some()
 }
 
 /// An error with its instruction counted from 1, as the dashboard and `explain` count them.

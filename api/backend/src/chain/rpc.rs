@@ -145,6 +145,13 @@ impl Chain for NodeChain {
         lock(&self.node.notes).failures.record(failure);
     }
 
+    fn refused(&self, transaction: &VersionedTransaction, why: &sundog_rpc::RpcError) {
+        if let Some(signature) = transaction.signatures.first() {
+            let failure = Failure::refused(unix_ms(), *signature, why.message.clone());
+            lock(&self.node.notes).failures.record(failure);
+        }
+    }
+
     fn metrics_port(&self) -> Option<u16> {
         self.dashboard.get().map(|(port, _)| *port)
     }

@@ -101,8 +101,8 @@ impl Stock {
             tip,
             confirmed: epoch.absolute_slot,
             finalized,
-            holds: Vec::new(),
             trouble,
+            ..State::default()
         };
         let leaders = NoteKind::Leaders {
             from,
@@ -111,6 +111,7 @@ impl Stock {
         let totals = Totals {
             blocks: epoch.block_height,
             transactions: epoch.transaction_count.unwrap_or(0),
+            slot_ms: 0,
         };
         let pace = self.meter.note(at, &state, totals).map(NoteKind::Pace);
 

@@ -143,8 +143,10 @@ impl SendRequest {
             Some(level) => level.into(),
             None => Commitment::default(),
         };
-        let bank = preflight_bank(chain, &decoded.transaction, commitment, config.min_context_slot)?;
-        let (signature, loaded) = sanitize(&*bank, &decoded.transaction)?;
+        let refused = |why: &RpcError| chain.refused(&decoded.transaction, why);
+        let bank =
+            preflight_bank(chain, &decoded.transaction, commitment, config.min_context_slot).inspect_err(refused)?;
+        let (signature, loaded) = sanitize(&*bank, &decoded.transaction).inspect_err(refused)?;
         Ok(Self {
             decoded,
             config,
@@ -184,7 +186,8 @@ impl SendRequest {
         };
         chain
             .submit(submission)
-            .map_err(|refusal| RpcError::busy(refusal.to_string()))?;
+            .map_err(|refusal| RpcError::busy(refusal.to_string()))
+            .inspect_err(|why| chain.refused(&decoded.transaction, why))?;
 
         if let Some(cheater) = chain.cheater() {
             let has_instructions = cheater.landing().is_none_or(Landing::profiles_instructions);
@@ -206,7 +209,7 @@ impl SendRequest {
     fn preflight(&self, chain: &dyn Chain) -> Result<Option<Simulation>, RpcError> {
         let transaction = &self.decoded.transaction;
         let simulation = if self.would_succeed.is_some() || chain.is_signed(transaction) {
-            healthy(chain)?;
+            healthy(chain).inspect_err(|why| chain.refused(transaction, why))?;
             // Nobody reads the logs of a success, so only a failure runs again to record them.
             let alone = || self.bank.would_succeed(std::slice::from_ref(transaction))[0];
             if chain.cheater().is_none() && self.would_succeed.or_else(alone) == Some(true) {

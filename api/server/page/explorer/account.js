@@ -4,14 +4,11 @@ import { figure, h, remark, table } from '../elements.js';
 import { airdropCard } from './actions.js';
 import { historyCard, holdingsCard, idlCard } from './holdings.js';
 import { addressLink, hrefOf, isAddress, knownName, slotLink } from './links.js';
-import { counted, decimal, factList, fieldRows, fieldValue, hexBytes, sol, statList } from './values.js';
-import { COMMITMENTS, card, chosenAnswers, chosenCommitment, comparison, pageTitle, prevailing, silenceRemark, viewpointControls } from './viewpoint.js';
+import { counted, factList, fieldRows, fieldValue, hexBytes, sol, statList } from './values.js';
+import { COMMITMENTS, card, chosenAnswers, chosenCommitment, comparison, copyableKey, pageTitle, prevailing, silenceRemark, viewpointControls } from './viewpoint.js';
 /** @import { AccountFacts, AccountState, Answer, Content, Context, Member } from './types.js' */
 /**
- * @typedef {object} TokenFields The fields of a mint or token account that its page gives prominence.
- * @property {string} [supply]
- * @property {number} [decimals]
- * @property {{ uiAmountString: string }} [tokenAmount]
+ * @typedef {object} TokenFields The fields of a mint that name it.
  * @property {{ extension: string, state?: { name?: string } }[]} [extensions]
  */
 
@@ -31,10 +28,9 @@ function tokenFields(state, name) {
   return isToken ? Object(state?.decoded?.fields) : undefined;
 }
 
-/** @param {AccountState | null} state @returns {string | undefined} */
-function supplyOf(state) {
-  const mint = tokenFields(state, 'mint');
-  return mint && decimal(BigInt(mint.supply ?? 0), mint.decimals ?? 0);
+/** @param {AccountState | null} state @param {'mint' | 'account'} name @returns {string | undefined} Its supply or its balance. */
+function tokensOf(state, name) {
+  return (tokenFields(state, name) && state?.tokens) ?? undefined;
 }
 
 /** @param {string} address @param {AccountState | null} state @param {AccountFacts | undefined} facts @returns {string} */
@@ -48,9 +44,9 @@ function accountTitle(address, state, facts) {
 
 /** @param {AccountState | null} state @returns {string} The figure that says the most about an account. */
 function stateHeadline(state) {
-  const [supply, held] = [supplyOf(state), tokenFields(state, 'account')?.tokenAmount];
+  const [supply, held] = [tokensOf(state, 'mint'), tokensOf(state, 'account')];
   if (supply) return `supply ${supply}`;
-  if (held) return `${held.uiAmountString} tokens`;
+  if (held) return `${held} tokens`;
   return state ? sol(state.lamports) : 'no account';
 }
 
@@ -121,7 +117,7 @@ function accountOverview({ past }, { node, facts }, level) {
     h('div', { class: 'row' }, h('h3', {}, 'Overview'), h('span', { class: 'grey' }, seen)),
     state ? [
       statList({
-        supply: supplyOf(state), tokens: tokenFields(state, 'account')?.tokenAmount?.uiAmountString,
+        supply: tokensOf(state, 'mint'), tokens: tokensOf(state, 'account'),
         balance: sol(state.lamports), data: counted(state.space, 'byte'),
       }),
       factList([['owner program', addressLink(state.owner, ownerName ?? state.owner)], ['lamports', figure(BigInt(state.lamports))]]),
@@ -133,9 +129,9 @@ function accountOverview({ past }, { node, facts }, level) {
 /** @param {Context} context @returns {Content[]} */
 export function accountPage(context) {
   const { source, ui: { address = '' } } = context;
-  if (!isAddress(address)) return [pageTitle('Account', undefined, undefined), card('Overview', 'An address has 32 bytes in base58.')];
+  if (!isAddress(address)) return [pageTitle('Account'), card('Overview', 'An address has 32 bytes in base58.')];
   if (!source.isLive) {
-    return [pageTitle(accountTitle(address, null, undefined), address, undefined),
+    return [pageTitle(accountTitle(address, null, undefined), copyableKey(context, address)),
       card('Overview', remark('Accounts, tokens and programs need a running cluster. This is a recording.'))];
   }
   /** @type {Answer<AccountFacts>[] | undefined} */
@@ -144,10 +140,10 @@ export function accountPage(context) {
   const answer = prevailing(context, chosenAnswers(context, answers ?? []), (facts) => stateKey(stateAt(facts, level)));
   const state = answer ? stateAt(answer.facts, level) : null;
   const isProgram = Boolean(state?.executable);
-  const isMint = Boolean(supplyOf(state));
+  const isMint = Boolean(tokenFields(state, 'mint'));
   const idl = answer?.facts.idl;
   return [
-    pageTitle(accountTitle(address, state, answer?.facts), address, viewpointControls(context, { view: 'account', address }, true)),
+    pageTitle(accountTitle(address, state, answer?.facts), copyableKey(context, address), viewpointControls(context, { view: 'account', address }, true)),
     h('div', { class: 'columns' },
       h('div', {},
         answer ? accountOverview(context, answer, level) : card('Overview', silenceRemark(context, answers)),

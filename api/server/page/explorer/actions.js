@@ -1,16 +1,15 @@
 // The buttons that change a localnet from the explorer and the banner, and when they are available.
 
-import { button, h } from '../elements.js';
+import { h, withCommands } from '../elements.js';
+import { give, isInProgress, orderButton, resultOf } from '../orders.js';
 import { linked } from './links.js';
 import { SOL_DECIMALS } from './values.js';
 import { card, chosenNode } from './viewpoint.js';
-/** @import { Answer, Content, Context, Result } from './types.js' */
+/** @import { Answer, Content, Context } from './types.js' */
 
 /** @typedef {{ faults: boolean, engine_owns_processes: boolean, command: string }} Abilities */
 
 const FIX_PREFIX = 'sundog localnet ';
-/** @type {Result} */
-const IN_PROGRESS = { ok: true, message: 'In progress…' };
 
 /** @param {Context} context @returns {Abilities | undefined} */
 function abilitiesOf({ past, source }) {
@@ -20,9 +19,10 @@ function abilitiesOf({ past, source }) {
 }
 
 /** @param {Context} context @returns {string | undefined} Why no command can be sent. */
-export function hindrance({ past, source }) {
+export function hindrance({ past, source, ui }) {
   if (!source.isLive) return 'This is a recording, so nothing can be changed.';
   if (!past.about.acts) return 'This is a single node’s view. Run `sundog localnet dashboard` to change the localnet and see its faults.';
+  if (ui.trouble) return 'The buttons need a running cluster.';
   if (!source.token) return 'The buttons need the link with the token: `sundog localnet dashboard` prints it.';
   return undefined;
 }
@@ -48,26 +48,27 @@ function lamportsOf(text) {
 
 /** @param {Context} context @param {string} address @returns {Content} */
 export function airdropCard(context, address) {
-  const { source, ui, set } = context;
-  const onsubmit = async (/** @type {SubmitEvent} */ event) => {
+  const onsubmit = (/** @type {SubmitEvent} */ event) => {
     event.preventDefault();
+    if (isInProgress(context, 'airdrop')) return;
     const lamports = lamportsOf(/** @type {HTMLInputElement} */ (document.getElementById('amount')).value);
     if (!lamports) {
-      set({ airdrop: { ok: false, message: 'Enter a positive amount of SOL with at most 9 decimals, such as 1.5.' } });
+      const message = 'Enter a positive amount of SOL with at most 9 decimals, such as 1.5.';
+      context.set({ order: { name: 'airdrop', ok: false, message, endedAt: Date.now() } });
       return;
     }
-    set({ airdrop: IN_PROGRESS });
-    const result = await source.act({ verb: 'airdrop', address, lamports: String(lamports), node: chosenNode(context)?.place });
-    if (ui.address === address) set({ airdrop: result });
+    give(context, 'airdrop', { verb: 'airdrop', address, lamports: String(lamports), node: chosenNode(context)?.place });
   };
   const hindered = hindrance(context);
+  const result = resultOf(context, 'airdrop');
+  const submit = () => /** @type {HTMLFormElement} */ (document.querySelector('form.airdrop')).requestSubmit();
   return card('Airdrop',
-    h('form', { class: 'row airdrop', onsubmit },
+    h('form', { class: 'row airdrop', key: address, onsubmit },
       h('h3', {}, 'Fund it'),
-      h('input', { type: 'text', id: 'amount', inputmode: 'decimal', autocomplete: 'off', value: '1', 'aria-label': 'Amount in SOL' }),
+      h('input', { type: 'text', id: 'amount', inputmode: 'decimal', autocomplete: 'off', value: '1', 'aria-label': 'Amount in SOL', disabled: Boolean(hindered) }),
       'SOL',
-      h('button', { class: 'primary', disabled: Boolean(hindered) || ui.airdrop === IN_PROGRESS }, 'Airdrop')),
-    h('div', { role: 'status', class: ui.airdrop?.ok === false ? 'bad' : 'grey' }, hindered ?? (ui.airdrop && linked(ui.airdrop.message))));
+      orderButton('Airdrop', submit, { class: 'primary', disabled: Boolean(hindered) || isInProgress(context, 'airdrop') })),
+    h('div', { role: 'status', class: result?.ok === false ? 'bad' : 'grey' }, withCommands(hindered ?? result?.message ?? '', linked)));
 }
 
 /**
@@ -78,26 +79,16 @@ export function airdropCard(context, address) {
  * @returns {Content}
  */
 export function fixControl(context, commands, isCurrent) {
-  const { source, ui, set } = context;
   const lines = commands.map((command) => command.slice(FIX_PREFIX.length));
-  // After `down`, nothing is left to take the next command.
-  const canRun = isCurrent && !hindrance(context) && !lines.includes('down');
-  const run = async () => {
-    set({ fix: IN_PROGRESS });
-    for (const line of lines) {
-      const result = await source.act({ verb: 'order', line });
-      if (!result.ok) {
-        set({ fix: result });
-        return;
-      }
-    }
-    set({ fix: undefined });
-  };
+  // After `stop`, nothing is left to take the next command.
+  const canRun = isCurrent && !hindrance(context) && !lines.includes('stop');
+  const run = () => give(context, 'fix', ...lines.map((line) => ({ verb: 'order', line })));
+  const result = resultOf(context, 'fix');
   // A command that has to be typed needs this localnet's --dir.
   const template = canRun ? undefined : abilitiesOf(context)?.command;
   const shown = template ? lines.map((line) => template.replace(' VERB', ` ${line}`)) : commands;
   return h('span', { class: 'fix' },
     h('span', { class: 'grey' }, 'Fix: ', h('code', {}, shown.join(' && '))),
-    canRun && button('Run the fix', run, { class: 'small-button', disabled: ui.fix === IN_PROGRESS }),
-    ui.fix?.ok === false && h('span', { role: 'alert', class: 'bad' }, ui.fix.message));
+    canRun && orderButton('Run the fix', run, { class: 'small-button', disabled: isInProgress(context, 'fix') }),
+    result?.ok === false && h('span', { role: 'alert', class: 'bad' }, withCommands(result.message)));
 }

@@ -4,10 +4,10 @@ import { badge, figure, h, remark, table } from '../elements.js';
 import { rpcSlot } from '../numbering.js';
 import { lostForkCard } from './fork.js';
 import { addressLink, hrefOf, isSlot, queryOf, shortAddressLink, signatureLink, slotLink } from './links.js';
-import { PAGE_ROWS, STANDING_NAMES, mergedRows, standingRank, transactionTable } from './rows.js';
-import { counted, factList, sol, statList } from './values.js';
+import { PAGE_ROWS, STANDING_NAMES, standingRank, transactionTable } from './rows.js';
+import { counted, factList, sol, statList, unbroken } from './values.js';
 import { COMMITMENTS, card, chosenAnswers, comparison, pageTitle, prevailing, reaches, silenceRemark, viewpointControls } from './viewpoint.js';
-/** @import { Answer, Block, Content, Context, SlotFacts } from './types.js' */
+/** @import { Answer, Block, Content, Context, SlotFacts, Standing } from './types.js' */
 
 /** @type {Record<NonNullable<SlotFacts['absence']>, [string, string]>} A label and a sentence. */
 const ABSENCES = {
@@ -26,7 +26,8 @@ function blockComparison(context, slot, answers) {
       return { key: block.bank_hash, content: [h('span', { class: 'good' }, '✓ hash '), h('code', { title: 'bank hash' }, block.bank_hash.slice(0, 6))] };
     }
     const why = standing ? STANDING_NAMES[standing] : ABSENCES[absence][0];
-    return { key: 'absent', content: h('span', { class: 'grey' }, level === 'processed' ? why : 'not found') };
+    const words = level === 'processed' ? why : 'not found';
+    return { key: words, content: h('span', { class: 'grey' }, words) };
   });
   return comparison(context, { place: { view: 'block', slot }, heads: COMMITMENTS, answers, cellsOf });
 }
@@ -64,14 +65,14 @@ function blockOverview({ past }, { node, facts }) {
  * @returns {Content}
  */
 function blockTransactions(context, { slot, skip, votes }, answer, block) {
-  const rows = mergedRows([answer]).reverse();
+  const rows = answer.facts.rows ?? [];
   const total = block.transactions + (votes ? block.votes : 0);
   const link = (/** @type {string} */ words, /** @type {object} */ changes) =>
     h('a', { href: hrefOf({ view: 'block', slot, votes, ...changes }) }, words);
   const shown = rows.length ? `Showing ${skip + 1} to ${skip + rows.length} of ${figure(total)}.` : 'There are none to show.';
   return card('Transactions',
     h('h3', {}, 'Transactions'),
-    rows.length > 0 && transactionTable(context, { caption: 'The block’s transactions', rows, answers: [answer], last: 'fee payer' }),
+    rows.length > 0 && transactionTable(context, { caption: 'The block’s transactions', rows, last: 'fee payer' }),
     h('div', { class: 'row paging' },
       h('span', { class: 'grey' }, shown),
       block.votes > 0 && (votes ? link('Hide votes', { votes: undefined }) : link(`Show ${counted(block.votes, 'vote')}`, { votes: 'true' })),
@@ -91,10 +92,11 @@ function invalidBanner(slot, answers) {
     h('p', {}, h('a', { href: hrefOf({ view: 'poh', slot }) }, 'See its entries')));
 }
 
-/** @param {Block} block @returns {Content} */
-function blockRewards({ rewards, reward_count: count }) {
-  const rows = rewards.map(({ address, kind, lamports }) => [addressLink(address), kind, sol(lamports)]);
-  const caption = count > rewards.length ? `Rewards, the first ${rewards.length} of ${figure(count)}` : 'Rewards';
+/** @param {Block} block @param {Standing | undefined} standing @returns {Content} */
+function blockRewards({ rewards, reward_count: count }, standing) {
+  const rows = rewards.map(({ address, kind, lamports }) => [addressLink(address), kind, unbroken(sol(lamports))]);
+  const name = standing === 'rolled-back' ? 'Rewards that were rolled back, and not paid' : 'Rewards';
+  const caption = count > rewards.length ? `${name}, the first ${rewards.length} of ${figure(count)}` : name;
   return count > 0 && h('div', { class: 'card' }, table(caption, ['account', 'kind', 'amount'], rows));
 }
 
@@ -115,12 +117,12 @@ function recordedBlock({ past, moment }, slot) {
 /** @param {Context} context @returns {Content[]} */
 export function blockPage(context) {
   const { source, ui } = context;
-  if (!isSlot(ui.slot)) return [pageTitle('Block', undefined, undefined), card('Overview', 'The slot must be a whole number, such as 40.')];
+  if (!isSlot(ui.slot)) return [pageTitle('Block'), card('Overview', 'The slot must be a whole number, such as 40.')];
   const page = { skip: isSlot(ui.skip) ? Number(ui.skip) : 0, votes: ui.votes === 'true' ? 'true' : undefined };
   /** @type {Answer<SlotFacts>[] | undefined} */
   const answers = source.isLive ? source.ask(`explore/block/${ui.slot}?${queryOf(page)}`) : [];
   const slot = answers?.[0]?.facts.slot ?? Number(ui.slot);
-  const title = pageTitle(`Block ${slot}`, undefined, [
+  const title = pageTitle(`Block ${slot}`, [
     h('span', { class: 'subject row' }, slot > 0 && slotLink(slot - 1, '‹ previous slot'), slotLink(slot + 1, 'next slot ›')),
     source.isLive && viewpointControls(context, { view: 'block', slot }, false),
   ]);
@@ -135,6 +137,6 @@ export function blockPage(context) {
     title,
     h('div', {}, invalidBanner(slot, chosen)),
     h('div', { class: 'columns' }, overview, h('div', {}, answers && blockComparison(context, slot, answers), fork && lostForkCard(context, fork))),
-    answer && block && [blockTransactions(context, { slot, ...page }, answer, block), blockRewards(block)],
+    answer && block && [blockTransactions(context, { slot, ...page }, answer, block), blockRewards(block, answer.facts.standing)],
   ];
 }

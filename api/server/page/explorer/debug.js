@@ -1,15 +1,13 @@
 // The parts of a transaction's page that come from tracing it: the failing line, a divergence and the profile.
 
-import { figure, h, remark, table } from '../elements.js';
+import { figure, h, remark, table, withCommands } from '../elements.js';
 import { flameGraph, unitShare } from './flame.js';
 import { addressLink, linked, queryOf, shortAddressLink, signatureLink, slotLink } from './links.js';
 import { card } from './viewpoint.js';
-/** @import { Answer, Content, Context, DebugReport, Divergence, Excerpt, Profile, StackFrame, Writer } from './types.js' */
+/** @import { Answer, Content, Context, DebugReport, Divergence, Excerpt, Profile, StackFrame, Verdict, Writer } from './types.js' */
 
 const FUNCTIONS_SHOWN = 50;
 
-/** @param {string} text @returns {Content[]} The text, with its `commands` as code. */
-const withCommands = (text) => text.split('`').map((part, index) => (index % 2 ? h('code', {}, part) : linked(part)));
 /** @param {string} text @returns {string} */
 const asSentence = (text) => text.charAt(0).toUpperCase() + text.slice(1).replace(/\.?$/, '.');
 
@@ -94,7 +92,7 @@ function profileCard(context, { programs }, profile, notes) {
  * The cards that go above the transaction's story, those that go below it, and the names of the programs that ran.
  * @param {Context} context
  * @param {string} signature
- * @param {{ slot?: number, explanation?: { logs: string[] } }} outcome
+ * @param {Verdict} outcome
  * @returns {[above?: Content, below?: Content, names?: Map<string, string | null>]}
  */
 export function debugCards(context, signature, { slot, explanation }) {
@@ -103,8 +101,8 @@ export function debugCards(context, signature, { slot, explanation }) {
   if (!ranProgram || !context.source.isLive) return [];
 
   /** @type {Answer<DebugReport>[] | undefined} */
-  const answers = context.source.ask(`explore/debug/${signature}?${queryOf({ slot })}`);
-  const absent = (/** @type {string} */ why) => card('Profile', h('h3', {}, 'Call stack and profile'), remark(withCommands(why)));
+  const answers = context.source.ask(`explore/debug/${signature}?${queryOf({ slot: slot ?? undefined })}`);
+  const absent = (/** @type {string} */ why) => card('Profile', h('h3', {}, 'Call stack and profile'), remark(withCommands(why, linked)));
   if (!answers) return [undefined, absent('Tracing the transaction…')];
   if (!answers.length) return [undefined, absent('Only a localnet’s dashboard has these. Run `sundog explain SIGNATURE --url RPC_URL` instead.')];
   const report = answers[0].facts;
@@ -113,7 +111,7 @@ export function debugCards(context, signature, { slot, explanation }) {
   const { failure, divergence, profile, mismatches } = report;
   const notes = [
     mismatches.map((text) => h('p', { class: 'warn' }, `This trace may be wrong: ${text}.`)),
-    report.programs.flatMap((program) => program.notes).map((note) => remark(withCommands(note))),
+    report.programs.flatMap((program) => program.notes).map((note) => remark(withCommands(note, linked))),
   ];
   return [
     [failure && failureCard(failure, notes), divergence && divergenceCard(divergence)],

@@ -22,25 +22,29 @@ function changedGateRow({ name, address, state, activation, slot_time: change })
 /** @param {Context} context @returns {Content[]} */
 export function featuresPage(context) {
   if (!context.source.isLive) {
-    return [pageTitle('Feature gates', undefined, undefined), card('Changes', remark('Feature gates need a running cluster. This is a recording.'))];
+    return [pageTitle('Feature gates'), card('Changes', remark('Feature gates need a running cluster. This is a recording.'))];
   }
   /** @type {Answer<FeatureReport>[] | undefined} */
   const answers = context.source.ask(`explore/features?${queryOf({ commitment: chosenCommitment(context), node: chosenNode(context)?.id })}`);
-  const title = pageTitle('Feature gates', undefined, viewpointControls(context, { view: 'features' }, true));
+  const title = pageTitle('Feature gates', viewpointControls(context, { view: 'features' }, true));
   if (!answers?.length) return [title, card('Changes', silenceRemark(context, answers))];
 
   const [{ facts }] = answers.toSorted((one, other) => other.facts.slot - one.facts.slot);
   const gates = facts.gates.toSorted((one, other) => one.name.localeCompare(other.name));
   const changed = gates.filter(({ activation }) => activation?.slot);
-  const inactive = gates.filter(({ state }) => state === 'inactive');
-  const fromGenesis = gates.length - changed.length - inactive.length;
+  const inactive = gates.filter(({ state, support = 'gated' }) => state === 'inactive' && support === 'gated');
+  const unsupported = gates.filter(({ support }) => support === 'unsupported');
+  const fromGenesis = gates.length - changed.length - inactive.length - unsupported.length;
   return [
     title,
     card('Changes',
       changed.length
         ? table('Since genesis', ['gate', 'state', 'activation', 'slot time'], changed.map(changedGateRow))
         : h('p', {}, 'No gate has changed since genesis. On a chain with cheatcodes, ', h('code', {}, 'sundog localnet activate-feature'), ' requests one.'),
-      remark(`The chain follows Agave ${facts.rules} with ${facts.slot_ms} ms slots. Its genesis activated ${fromGenesis} gates.`)),
+      remark(`The chain follows Agave ${facts.rules} with ${facts.slot_ms} ms slots. ${fromGenesis} gates have been in effect since genesis.`)),
     card('Inactive gates', table('Inactive gates', ['gate', 'address'], inactive.map(({ name, address }) => [name, addressLink(address)]))),
+    unsupported.length > 0 && card('Unsupported gates',
+      table('Unsupported gates', ['gate', 'address'], unsupported.map(({ name, address }) => [name, h('span', { class: 'key' }, address)])),
+      remark('Sundog does not implement these, so they cannot be activated.')),
   ];
 }

@@ -1,11 +1,11 @@
 // The lists on an address's page: its tokens, holders or accounts, its IDL, and its transactions.
 
 import { figure, h, remark, table } from '../elements.js';
-import { addressLink, hrefOf, isSignature, queryOf } from './links.js';
-import { PAGE_ROWS, mergedRows, transactionTable } from './rows.js';
-import { counted, decimal, sol } from './values.js';
+import { addressLink, asPosition, hrefOf, queryOf } from './links.js';
+import { transactionTable } from './rows.js';
+import { counted, sol, unbroken } from './values.js';
 import { card, chosenCommitment, chosenNode, silenceRemark } from './viewpoint.js';
-/** @import { Answer, Content, Context, History, Holdings, IdlOutline } from './types.js' */
+/** @import { Answer, Content, Context, Holdings, IdlOutline, List } from './types.js' */
 
 /**
  * @param {Context} context
@@ -21,9 +21,9 @@ export function holdingsCard(context, address, { node, isMint }) {
   const caption = owned ? 'Accounts that it owns' : isMint ? 'Largest holders' : 'Tokens';
   const heads = owned ? ['account', 'type', 'bytes', 'balance'] : [isMint ? 'owner' : 'mint', 'token account', 'amount'];
   const rows = owned
-    ? owned.map((account) => [addressLink(account.address), account.decoded?.name ?? '', figure(account.space), sol(account.lamports)])
+    ? owned.map((account) => [addressLink(account.address), account.decoded?.name ?? '', unbroken(figure(account.space)), unbroken(sol(account.lamports))])
     : tokens.map((token) =>
-      [addressLink(isMint ? token.owner : token.mint), addressLink(token.address), decimal(BigInt(token.amount), token.decimals)]);
+      [addressLink(isMint ? token.owner : token.mint), addressLink(token.address), unbroken(token.tokens ?? `${token.amount} base units`)]);
   const partial = isPartial ? ' There may be more: a node reads at most 20,000 accounts of a program for this list.' : '';
   return h('div', { class: 'card' },
     table(caption, heads, rows),
@@ -42,28 +42,22 @@ export function idlCard({ instructions, errors }) {
 /** @param {Context} context @param {string} address @param {boolean} isProgram @returns {Content} */
 export function historyCard(context, address, isProgram) {
   const { source, ui } = context;
-  const before = isSignature(ui.before) ? ui.before : undefined;
+  const before = asPosition(ui.before);
   const query = queryOf({ before, commitment: chosenCommitment(context), node: chosenNode(context)?.id });
-  /** @type {Answer<History>[] | undefined} */
-  const answers = source.ask(`explore/history/${address}?${query}`);
+  /** @type {Answer<List>[] | undefined} */
+  const answers = source.ask(`list/history/${address}?${query}`);
   const title = h('h3', {}, 'Transactions');
   if (!answers?.length) return card('Transactions', title, silenceRemark(context, answers));
-  const merged = mergedRows(answers);
-  const rows = merged.slice(0, PAGE_ROWS);
-  const hasOlder = merged.length > rows.length || answers.some(({ facts }) => facts.has_older);
-  // A node finds nothing before a transaction that it does not have, so the next page starts at one that most have.
-  const landed = rows.filter(({ standing }) => standing !== 'rolled-back');
-  const most = Math.max(...landed.map(({ standings }) => standings.size));
-  const cursor = (landed.findLast(({ standings }) => standings.size === most) ?? rows.at(-1))?.signature;
+  const { rows, older } = answers[0].facts;
   const place = { view: 'account', address };
   return card('Transactions',
     title,
     rows.length
-      ? transactionTable(context, { caption: 'The account’s transactions', rows, answers, last: isProgram ? 'fee payer' : 'SOL change' })
-      : remark('No transaction in the ledger names this address.'),
+      ? transactionTable(context, { caption: 'The account’s transactions', rows, last: isProgram ? 'fee payer' : 'SOL change' })
+      : remark(before ? 'There are no older transactions on this page.' : 'No transaction in the ledger names this address.'),
     h('div', { class: 'row paging' },
       h('span', {}),
       isProgram && h('a', { href: hrefOf({ view: 'transaction', program: address }) }, 'Filter the feed by this program'),
       before && h('a', { href: hrefOf(place) }, 'Newest'),
-      hasOlder && h('a', { href: hrefOf({ ...place, before: cursor }) }, 'Older')));
+      older && h('a', { href: hrefOf({ ...place, before: older }) }, 'Older')));
 }

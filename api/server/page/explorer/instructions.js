@@ -1,11 +1,11 @@
 // The parts of a transaction's page that show its instructions and compare the nodes.
 
 import { badge, h } from '../elements.js';
-import { addressLink, knownName, linked, slotLink } from './links.js';
+import { addressLink, knownName, linked, linkedWithSlots, slotLink } from './links.js';
 import { STANDING_NAMES } from './rows.js';
 import { factList, fieldRows, hexBytes } from './values.js';
 import { COMMITMENTS, comparison, reaches } from './viewpoint.js';
-/** @import { Answer, Call, Content, Context, Details, Explanation, Trace } from './types.js' */
+/** @import { Answer, Call, Content, Context, Details, Trace, Verdict } from './types.js' */
 
 /**
  * What Anchor logged about an error. `index` is the account's among those of the failing instruction.
@@ -32,7 +32,7 @@ function failingMessages(logs) {
 /**
  * The account that an Anchor program blames for its error, and the values that it compared, as `LoggedError::find` reads
  * them. It needs no trace, so a recording and a node's own dashboard have it too.
- * @param {{ explanation?: Explanation, details?: Details[] }} outcome
+ * @param {Verdict} outcome
  * @returns {Blame}
  */
 export function blameOf({ explanation, details }) {
@@ -101,9 +101,9 @@ export function instructionTree(instructions, details = [], { blamed, names } = 
   return h('ol', { class: 'calls', 'aria-label': 'Instructions' }, instructions.map(item));
 }
 
-/** @param {Trace} trace @returns {Content} What a node knows of a transaction that its clients cannot find. */
+/** @param {Trace} trace @returns {string} What a node knows of a transaction that its clients cannot find. */
 function absenceNote({ blocks: [block], steps, rejection }) {
-  if (block) return [`${STANDING_NAMES[block.standing]}, slot `, slotLink(block.slot)];
+  if (block) return `${STANDING_NAMES[block.standing]}, slot ${block.slot}`;
   if (steps.some(({ blame }) => blame)) return 'dropped';
   if (steps.length) return 'received';
   return rejection ? 'rejected' : 'never seen';
@@ -119,7 +119,10 @@ function absenceNote({ blocks: [block], steps, rejection }) {
 export function transactionComparison(context, signature, answers) {
   const cellsOf = (/** @type {Trace} */ trace) => COMMITMENTS.map((level) => {
     const block = trace.blocks.find(({ standing }) => reaches(standing, level));
-    if (!block) return { key: 'absent', content: h('span', { class: 'grey' }, level === 'processed' ? absenceNote(trace) : 'not found') };
+    if (!block) {
+      const words = level === 'processed' ? absenceNote(trace) : 'not found';
+      return { key: words, content: h('span', { class: 'grey' }, linkedWithSlots(words)) };
+    }
     const mark = block.error ? h('span', { class: 'bad' }, '✕ failed in ') : h('span', { class: 'good' }, '✓ in ');
     return { key: `${block.slot} ${block.error}`, content: [mark, slotLink(block.slot, `slot ${block.slot}`)] };
   });

@@ -60,6 +60,9 @@ export const isSignature = (text = '') => base58Bytes(text) === 64;
 /** @param {string | undefined} text @returns {boolean} */
 export const isSlot = (text = '') => /^\d{1,15}$/.test(text);
 
+/** @param {string | undefined} text @returns {string | undefined} The text, if it is a list's position: `SLOT.INDEX`. */
+export const asPosition = (text) => text?.match(/^\d{1,15}\.\d{1,9}$/)?.[0];
+
 /** @param {string} address @returns {string | undefined} */
 export function knownName(address) {
   return KNOWN_ADDRESSES.get(address) ?? linking.members.find(({ identity }) => identity === address)?.name;
@@ -89,7 +92,12 @@ export function signatureLink(signature) {
 
 /** @param {number} slot @param {Content} [text] @returns {Content} */
 export function slotLink(slot, text = slot) {
-  return h('a', { href: hrefOf({ view: 'block', slot }) }, text);
+  return h('a', { href: hrefOf({ view: 'block', slot }), class: text === slot && 'number' }, text);
+}
+
+/** @param {string} text A sentence of the server. @returns {Content[]} The text, with its slots as links too. */
+export function linkedWithSlots(text) {
+  return text.split(/\b(slot \d+)\b/).map((part, index) => (index % 2 ? slotLink(Number(part.slice('slot '.length)), part) : linked(part)));
 }
 
 /** @param {string} text @returns {Content[]} The text, with its addresses and signatures as links. */

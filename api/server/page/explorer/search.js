@@ -13,6 +13,10 @@ const SEARCH_PROBLEM = 'That is not a signature, an address or a slot. '
  * @returns {Place | undefined}
  */
 function placeOf(text, members) {
+  // A link to one of our own pages has parameters besides its subject.
+  const own = Object.fromEntries(new URLSearchParams(/#(view=\S*)/.exec(text)?.[1]));
+  if (own.view) return own;
+
   const words = text.split(/[^A-Za-z0-9]+/);
   const signature = words.find(isSignature);
   if (signature) return { view: 'transaction', signature };

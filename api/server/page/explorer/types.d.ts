@@ -25,21 +25,25 @@ export interface Context {
     last: number;
     events: { items: ClusterEvent[] };
     broken?: ClusterEvent;
+    networks: { last(at: number): unknown };
     blocks: { between(after: number, at: number): NotedBlock[] };
   };
   moment: {
     at: number;
+    isLatest: boolean;
     clock: number;
     finalized: number;
     tree: { slot: number; transactions: number }[];
+    versions(slot: number): { fate: string }[];
     halted(node: Member): string | undefined;
     leader(slot: number): Member | undefined;
   };
   source: {
     isLive: boolean;
-    silent?: Silence[];
     token?: string | null;
     ask<Facts>(path: string, isChanging?: boolean): Answer<Facts>[] | undefined;
+    askWhenIdle<Facts>(path: string): Answer<Facts>[] | undefined;
+    whyMissing?(reason: string): string;
     act(order: object): Promise<Result>;
   };
   /** The nodes on the current page of a large cluster. */
@@ -48,14 +52,19 @@ export interface Context {
   ui: Partial<Record<'view' | 'node' | 'commitment' | 'address' | 'slot' | 'outcome' | 'program' | 'before' | 'skip' | 'votes', string>> & {
     flamePath?: string[];
     searchProblem?: string;
-    heldFeed?: Answer<Feed>[];
-    airdrop?: Result;
-    fix?: Result;
+    heldFeed?: List;
+    /** The last command that a button sent. */
+    order?: Result & { name: string; endedAt?: number; network?: unknown };
+    /** Why the server does not respond. */
+    trouble?: string;
+    copied?: string;
+    failures?: string;
+    tower?: string;
     at?: number;
     openEvents?: string;
     showsAllEvents?: boolean;
     messageKind?: string;
-    transfer?: { isSending?: boolean; signature?: string; problem?: string };
+    transfer?: { signature: string; newToTabs: Set<string> };
     followsTransfer?: boolean;
   };
   /** Pauses at a moment. */
@@ -87,6 +96,11 @@ export interface TracedBlock {
 export interface Rejection { at: number; explanation: Explanation; details: Details[] }
 export interface Bundle { id: string; status: string; why: string | null }
 export interface Trace { steps: Mark[]; blocks: TracedBlock[]; rejection: Rejection | null; bundle: Bundle | null; is_purged: boolean }
+export interface Verdict {
+  kind: 'succeeded' | 'processed' | 'failed' | 'rolled-back' | 'rejected' | 'dropped' | 'pending' | 'stuck' | 'unknown';
+  summary: string; slot: number | null; explanation: Explanation | null; details: Details[];
+}
+export interface TransactionPage { outcome: Verdict; sections: Section[]; nodes: { node: number; facts: Trace; outcome: Verdict }[] }
 export interface Failure { at: number; kind: string; signature: string; slot: number | null; why: string; is_expiry: boolean }
 
 export interface Arrival { at_ms: number; kind: string; index: number; how: string; layer: number | null; from: string | null }
@@ -95,10 +109,13 @@ export interface Shreds {
   left_out: number; two_versions: boolean; padding_shreds: number; direct: boolean;
 }
 
-export interface Row { signature: string; slot: number; index: number; standing: Standing; time: number; payer: string | null; explanation: Explanation }
-export interface Rows { rows?: Row[]; first_slot?: number }
-export interface Feed extends Rows { matching: number; older: number; first_slot: number; last_slot: number; is_loading: boolean; programs: string[] }
-export interface History extends Rows { has_older: boolean }
+export interface Listing { node: number; standing: Standing | null }
+export interface Row {
+  signature: string; slot: number; index: number; standing: Standing; time: number; payer: string | null; explanation: Explanation;
+  nodes?: Listing[];
+}
+export interface FeedCoverage { matching: number; first_slot: number; last_slot: number; is_loading: boolean; programs: string[] }
+export interface List { rows: Row[]; older: string | null; coverage: FeedCoverage | null }
 
 export interface Invalid { why: string; entry: number | null }
 export interface Block {
@@ -107,7 +124,7 @@ export interface Block {
   rewards: { address: string; kind: string; lamports: Integer }[];
   reward_count: number;
 }
-export interface SlotFacts extends Rows {
+export interface SlotFacts {
   slot: number;
   ledger_slot: number | null;
   invalid: Invalid | null;
@@ -116,6 +133,7 @@ export interface SlotFacts extends Rows {
   leader: string | null;
   absence?: 'dead' | 'purged' | 'skipped' | 'incomplete' | 'future' | 'missing';
   block?: Block;
+  rows?: Row[];
   standing?: Standing;
   fork?: LostFork | null;
 }
@@ -123,6 +141,7 @@ export interface SlotFacts extends Rows {
 export interface AccountState {
   lamports: Integer; owner: string; executable: boolean; space: number; data_hash: string; data: string;
   decoded: Decoded | null;
+  tokens: string | null;
   program_data?: AccountState;
 }
 export interface IdlOutline {
@@ -140,7 +159,7 @@ export interface AccountFacts {
 }
 export interface Holdings {
   owned?: { address: string; lamports: Integer; space: number; decoded?: Decoded | null }[];
-  token_accounts?: { address: string; owner: string; mint: string; amount: Integer; decimals: number }[];
+  token_accounts?: { address: string; owner: string; mint: string; amount: Integer; tokens: string | null }[];
   count: number;
   is_partial: boolean;
 }
@@ -219,6 +238,7 @@ export interface FeatureGate {
   name: string;
   address: string;
   state: 'inactive' | 'pending' | 'active';
+  support?: 'gated' | 'permanent' | 'unsupported';
   activation: GateMoment | null;
   slot_time: { slot_ms: number; from: GateMoment } | null;
 }

@@ -28,6 +28,8 @@ export function decimal(units, decimals) {
 export const sol = (lamports) => `${decimal(BigInt(lamports), SOL_DECIMALS)} SOL`;
 /** @param {number} count @param {string} noun @returns {string} */
 export const counted = (count, noun) => `${figure(count)} ${noun}${count === 1 ? '' : 's'}`;
+/** @param {Content} amount @returns {Content} A number that stays on one line. */
+export const unbroken = (amount) => h('span', { class: 'number' }, amount);
 /** @param {number} seconds @returns {string} */
 export const timeOfDay = (seconds) => new Date(seconds * 1000).toTimeString().slice(0, 8);
 

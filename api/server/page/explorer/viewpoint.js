@@ -5,6 +5,8 @@ import { hrefOf } from './links.js';
 /** @import { Answer, Commitment, Content, Context, Member, Place, Standing } from './types.js' */
 /** @typedef {{ content: Content, key?: string, isChosen?: boolean }} Cell Cells of a column agree if they have the same key. */
 
+const COPIED_SHOWN_MS = 3000;
+
 /** @type {Commitment[]} */
 export const COMMITMENTS = ['processed', 'confirmed', 'finalized'];
 
@@ -74,15 +76,20 @@ export function viewpointControls(context, place, hasCommitment) {
     hasCommitment && dropdown('Commitment', levels, chosenCommitment(context), (commitment) => open({ ...place, commitment })));
 }
 
-/**
- * @param {Content} title
- * @param {string | undefined} key The address or signature.
- * @param {Content} controls
- * @returns {Content}
- */
-export function pageTitle(title, key, controls) {
-  const copy = key && navigator.clipboard && button('Copy', () => navigator.clipboard.writeText(key).catch(() => {}), { class: 'small-button' });
-  return h('div', { class: 'title' }, h('h2', {}, title), key && h('span', { class: 'subject' }, h('code', {}, key), copy), controls);
+/** @param {Content} title @param {Content[]} parts Its subject and its controls. @returns {Content} */
+export const pageTitle = (title, ...parts) => h('div', { class: 'title' }, h('h2', {}, title), parts);
+
+/** @param {Context} context @param {string} key An address or a signature. @returns {Content} */
+export function copyableKey({ ui, set }, key) {
+  const copy = async () => {
+    const copied = await navigator.clipboard.writeText(key).then(() => 'Copied.', () => 'The browser refused to copy it.');
+    set({ copied });
+    setTimeout(() => set({ copied: undefined }), COPIED_SHOWN_MS);
+  };
+  return h('span', { class: 'subject' },
+    h('code', {}, key),
+    navigator.clipboard && button('Copy', copy, { class: 'small-button' }),
+    h('span', { role: 'status', class: 'grey' }, ui.copied && ` ${ui.copied}`));
 }
 
 /** @param {string} name @param {Content[]} parts @returns {Content} */
@@ -119,7 +126,10 @@ export function comparison(context, { place, heads, answers, cellsOf }) {
     return h('tr', {}, h('th', { scope: 'row' }, name), cells?.map(cell) ?? silence);
   };
   const isSplit = rows.some(({ facts }) => facts.some(differs));
-  const verdict = isSplit ? badge('≠ Nodes differ', 'warn') : rows.length > 1 && badge('Nodes agree', 'good');
+  // A node that does not answer may be the one that differs.
+  const isComplete = rows.length >= past.nodes.length;
+  const agreement = isComplete ? badge('Nodes agree', 'good') : badge(`${rows.length} of ${past.nodes.length} nodes answer`, 'grey');
+  const verdict = isSplit ? badge('≠ Nodes differ', 'warn') : past.nodes.length > 1 && !isSingleNode(context) && agreement;
   return card('Each node’s view',
     h('div', { class: 'row' }, h('h3', {}, 'Each node’s view'), verdict),
     h('table', { class: 'comparison', 'aria-label': 'Each node’s view' },

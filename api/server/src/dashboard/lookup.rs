@@ -3,7 +3,7 @@
 use std::{fmt, str::FromStr};
 use sundog_reports::queries::{
     NodeId,
-    subject::{Parameters, Subject},
+    subject::{Parameters, Position, Subject},
 };
 use sundog_rpc::Commitment;
 use sundog_types::compact::CompactCollect;
@@ -18,6 +18,17 @@ pub struct Lookup {
     pub commitment: Commitment,
     /// The path as it was parsed, for a localnet to forward to its nodes.
     path: String,
+}
+
+impl Lookup {
+    /// Another page of the same feed or history.
+    pub(super) fn before(&self, position: Option<Position>) -> Self {
+        let (name, query) = self.path.split_once('?').unwrap_or((&self.path, ""));
+        let before = position.map(|position| format!("before={position}"));
+        let others = query.split('&').filter(|pair| !pair.starts_with("before="));
+        let query = Vec::from_iter(others.chain(before.as_deref())).join("&");
+        format!("{name}?{query}").parse().expect("a list takes any position")
+    }
 }
 
 fn commitment(parameters: &mut Parameters<'_>) -> Result<Commitment, &'static str> {
@@ -67,7 +78,7 @@ impl fmt::Display for Lookup {
 mod tests {
     use super::*;
     use sundog_reports::queries::subject::{FeedFilter, FeedOutcome};
-    use sundog_types::{Pubkey, Slot};
+    use sundog_types::{Pubkey, RpcSlot};
 
     #[test]
     fn valid_lookup_paths_parse_and_invalid_ones_are_refused() {
@@ -78,7 +89,10 @@ mod tests {
         let filter = FeedFilter {
             outcome: Some(FeedOutcome::Failed),
             program: Some(program),
-            before: Some((Slot::new(7), 2)),
+            before: Some(Position {
+                slot: RpcSlot::new(7),
+                index: 2,
+            }),
         };
         assert_eq!(lookup.subject, Subject::Feed(filter));
         assert_eq!(
@@ -86,8 +100,11 @@ mod tests {
             (Some(NodeId(9)), Commitment::Confirmed)
         );
 
+        let older = lookup.before("5.0".parse().ok()).to_string();
+        assert!(older.ends_with("&commitment=confirmed&node=9&before=5.0") && !older.contains("7.2"));
+
         let wrong = "|feed/1|feed?outcome=x|feed?before=7|feed?skip=1|feed?commitment=max|block|block/-1|block/1?votes|\
-                     account/0|holdings|abilities?node=x|gossip/1|gossip?until=now|gossip?limit=-1|../act";
+                     account/0|holdings|placements/0|abilities?node=x|gossip/1|gossip?until=now|gossip?limit=-1|../act";
         for path in wrong.split('|') {
             assert!(path.parse::<Lookup>().is_err(), "{path}");
         }

@@ -1,6 +1,7 @@
 //! Serves the dashboard over HTTP, and checks who may read it and send commands (docs/reference/dashboard.md).
 
 mod idls;
+mod lists;
 mod lookup;
 pub mod page;
 
@@ -25,8 +26,8 @@ use std::{
 };
 use sundog_client::dashboard::{NumberedBatch, Outcome, SILENT_HEADER, TOKEN_HEADER};
 use sundog_reports::{
-    queries::{Answer, Gathered, Numbering, Question, Unanswered, query::rank_poh, subject::Subject},
-    telemetry::{Batch, Glance, trace::Journey},
+    queries::{Answer, Gathered, NodeId, Numbering, Question, Unanswered, query::rank_poh, subject::Subject},
+    telemetry::{Batch, DiagnosisHistory, Glance, trace::Journey},
 };
 use sundog_types::lock;
 
@@ -190,7 +191,13 @@ fn route(site: &dyn Site, follower: &Mutex<Follower>, request: &Parts, body: &[u
         (&Method::POST, Some("act")) => act(site, &request.headers, body),
         (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(page::live()).into_response()),
         (&Method::GET, Some("diagnosis")) => Ok(json(&lock(follower).catch_up(site).diagnosis())),
+        (&Method::GET, Some("diagnoses")) => Ok(diagnoses(site)),
         (&Method::GET, Some(path)) if path.starts_with("explore/") => explore(site, request),
+        (&Method::GET, Some(path)) if path.starts_with("list/") => {
+            let list = lists::read(site, &lookup(request, "/watch/list/")?);
+            let list = list.ok_or((StatusCode::BAD_REQUEST, "ask for list/feed or list/history/ADDRESS"))?;
+            Ok(respond(request, list))
+        }
         (&Method::GET, Some(path)) if let Some(signature) = path.strip_prefix("trace/") => {
             trace(site, follower, signature, request)
         }
@@ -212,6 +219,25 @@ fn route(site: &dyn Site, follower: &Mutex<Follower>, request: &Parts, body: &[u
     }
 }
 
+/// The diagnosis at every moment that the site still has notes of.
+fn diagnoses(site: &dyn Site) -> Response {
+    let mut all = site.notes(0);
+    while all.more {
+        let mut batch = site.notes(all.next);
+        if batch.about.began == all.about.began {
+            all.notes.append(&mut batch.notes);
+            batch.notes = all.notes;
+        }
+        all = batch;
+    }
+
+    let facts = serde_json::json!(DiagnosisHistory::of(&all, &site.numbering()));
+    json(&[Answer {
+        node: NodeId::ALL,
+        facts,
+    }])
+}
+
 fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str, request: &Parts) -> Result<Response, Refusal> {
     let signature = signature
         .parse()
@@ -225,16 +251,15 @@ fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str, request: 
     Ok(respond(request, gathered))
 }
 
-fn explore(site: &dyn Site, request: &Parts) -> Result<Response, Refusal> {
-    let path = request
-        .uri
-        .path_and_query()
-        .and_then(|path| path.as_str().strip_prefix("/watch/explore/"));
-    let lookup: Lookup = path
-        .unwrap_or_default()
-        .parse()
-        .map_err(|why| (StatusCode::BAD_REQUEST, why))?;
+fn lookup(request: &Parts, prefix: &str) -> Result<Lookup, Refusal> {
+    let path = request.uri.path_and_query();
+    let path = path.and_then(|path| path.as_str().strip_prefix(prefix));
+    let parsed = path.unwrap_or_default().parse();
+    parsed.map_err(|why| (StatusCode::BAD_REQUEST, why))
+}
 
+fn explore(site: &dyn Site, request: &Parts) -> Result<Response, Refusal> {
+    let lookup = lookup(request, "/watch/explore/")?;
     let mut gathered = site.explore(&lookup);
     if matches!(lookup.subject, Subject::Poh(_))
         && let Ok(Gathered { answers, .. }) = &mut gathered

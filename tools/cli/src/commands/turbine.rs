@@ -238,6 +238,7 @@ impl Spread {
             Column::left("", 2),
         ];
         lines.push(String::new());
+        lines.push("The hops count data and coding shreds together.".to_owned());
         lines.extend(
             Table::new(columns, self.hops.iter().take(HOPS_MAX).map(row).collect()).lines(Screen::now().columns()),
         );

@@ -109,7 +109,7 @@ impl JournalWriter {
             };
             let totals = Totals {
                 blocks: chain.line(observer.confirmed).count() as u64,
-                transactions: 0,
+                ..Totals::default()
             };
             self.record(now, index, |vote_observer| {
                 vote_observer.reached(state, totals, consensus.decision())

@@ -125,11 +125,14 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
         || "nothing is being confirmed".to_owned(),
         |ms| format!("latency {ms} ms"),
     );
-    let figures = [
-        format!("{} tx/s", pace.tps),
-        latency,
-        format!("skipped {} %", pace.skipped_percent),
-    ];
+    let rate = match pace.tps {
+        0 if pace.tps_hundredths > 0 => format!("0.{:02}", pace.tps_hundredths),
+        whole => whole.to_string(),
+    };
+    let mut figures = vec![format!("{rate} tx/s"), latency];
+    if !pace.is_stalled {
+        figures.push(format!("skipped {} %", pace.skipped_percent));
+    }
     lines.push(fitted(
         figures
             .into_iter()

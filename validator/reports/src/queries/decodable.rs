@@ -3,7 +3,7 @@
 use crate::queries::{
     Answer,
     explanation::{Explanation, InstructionDetails},
-    pages::{AccountPage, FeedPage, HistoryPage, HoldingsPage, Row, SlotPage},
+    pages::{AccountPage, HoldingsPage, ListPage, Row, SlotPage},
     query::amend,
     subject::Subject,
     transaction::TransactionReport,
@@ -49,8 +49,7 @@ pub fn visit_transaction(report: &mut TransactionReport, visit: &mut dyn FnMut(P
 pub fn visit_pages(subject: &Subject, answers: &mut [Answer], visit: &mut dyn FnMut(Part<'_>)) {
     let mut visit_rows = |rows: &mut [Row]| rows.iter_mut().for_each(|row| visit(Part::Row(&mut row.explanation)));
     match subject {
-        Subject::Feed(_) => amend(answers, |page: &mut FeedPage| visit_rows(&mut page.rows)),
-        Subject::History { .. } => amend(answers, |page: &mut HistoryPage| visit_rows(&mut page.rows)),
+        Subject::Feed(_) | Subject::History { .. } => amend(answers, |page: &mut ListPage| visit_rows(&mut page.rows)),
         Subject::Block { .. } => amend(answers, |page: &mut SlotPage| {
             if let Some(contents) = &mut page.contents {
                 visit_rows(&mut contents.rows);

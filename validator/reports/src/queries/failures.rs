@@ -11,7 +11,7 @@ pub enum FailureKind {
     Failed,
     /// The node gave up on it.
     Dropped,
-    /// The RPC's preflight refused it.
+    /// `sendTransaction` refused it.
     Rejected,
 }
 

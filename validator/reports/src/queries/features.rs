@@ -21,6 +21,8 @@ pub struct Gate {
     pub name: String,
     pub address: String,
     pub state: GateState,
+    #[serde(default)]
+    pub support: GateSupport,
     /// When it was activated, or will be. Absent while it is inactive.
     pub activation: Option<Moment>,
     /// Absent unless it makes this chain's slots shorter.
@@ -36,6 +38,19 @@ pub enum GateState {
     Inactive,
     Pending,
     Active,
+}
+
+/// How Sundog treats a gate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum GateSupport {
+    /// It follows the gate's account.
+    #[default]
+    Gated,
+    /// It always behaves as if the gate were active.
+    Permanent,
+    /// The gate cannot be activated.
+    Unsupported,
 }
 
 /// A slot, and how long it is until then.
@@ -126,6 +141,7 @@ mod tests {
                 name,
                 address,
                 state,
+                support: GateSupport::Gated,
                 activation,
                 slot_time,
                 follows_travel: true,

@@ -27,6 +27,7 @@ pub mod features;
 pub mod forks;
 pub mod gossip;
 pub mod gulfstream;
+pub mod lists;
 mod numbering;
 pub mod pages;
 pub mod poh;

@@ -4,6 +4,7 @@ use crate::queries::{
     explanation::Explanation,
     forks::{LostFork, Standing},
     poh::Invalid,
+    subject::{FeedOutcome, Position},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -22,26 +23,52 @@ pub struct Row {
     pub explanation: Explanation,
 }
 
-/// One page of the feed.
+impl Row {
+    /// Its place in the ledger.
+    #[must_use]
+    pub const fn position(&self) -> Position {
+        Position {
+            slot: self.slot,
+            index: self.index,
+        }
+    }
+
+    pub(crate) const fn outcome(&self) -> FeedOutcome {
+        FeedOutcome::of(self.standing, self.explanation.error.is_some())
+    }
+}
+
+/// One node's page of the feed or of an address's history, newest first. It has the blocks of every fork.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct FeedPage {
+pub struct ListPage {
     pub rows: Vec<Row>,
-    /// The transactions in the covered slots that pass the filter, and how many of them come after this page.
-    pub matching: usize,
-    pub older: usize,
+    /// A node of `bbde850d` counts the older rows of its feed instead.
+    #[serde(default)]
+    pub has_older: bool,
+    /// Only a feed has it.
+    #[serde(flatten)]
+    pub coverage: Option<FeedCoverage>,
+}
+
+/// The slots that a node has read for its feed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FeedCoverage {
     pub first_slot: RpcSlot,
     pub last_slot: RpcSlot,
+    /// The transactions there that pass the filter. Only the node's own fork counts, so that none counts twice.
+    pub matching: usize,
     /// Whether the next request will cover older slots.
     pub is_loading: bool,
     /// The programs that the covered transactions call, the busiest first.
     pub programs: Vec<String>,
 }
 
-/// A page of the transactions that name an address, newest first.
+/// A block in which a node has executed a transaction.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct HistoryPage {
-    pub rows: Vec<Row>,
-    pub has_older: bool,
+pub struct Placement {
+    pub signature: String,
+    pub slot: RpcSlot,
+    pub standing: Standing,
 }
 
 /// A slot, which has either an `absence` or `contents`.
@@ -141,6 +168,8 @@ pub struct AccountState {
     /// The start of the data in base64. A program's code is left out.
     pub data: Option<String>,
     pub decoded: Option<Value>,
+    /// A mint's supply or a token account's balance, as RPC's `uiAmountString`.
+    pub tokens: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program_data: Option<Box<Self>>,
 }
@@ -170,14 +199,16 @@ pub struct OwnedAccount {
     pub decoded: Option<Value>,
 }
 
-/// A token account. Its amount is in base units.
+/// A token account.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TokenAccount {
     pub address: String,
     pub owner: String,
     pub mint: String,
+    /// In base units.
     pub amount: u64,
-    pub decimals: u8,
+    /// RPC's `uiAmountString`, unless the mint is missing.
+    pub tokens: Option<String>,
 }
 
 /// The commands that a localnet accepts.

@@ -7,7 +7,7 @@ use crate::queries::{
     features::FeatureReport,
     gossip::GossipReport,
     gulfstream::GulfStreamReport,
-    pages::{Abilities, AccountPage, FeedPage, HistoryPage, HoldingsPage, SlotPage},
+    pages::{Abilities, AccountPage, HoldingsPage, ListPage, Placement, SlotPage},
     poh::PohReport,
     shreds::ShredsReport,
     transaction::TransactionReport,
@@ -169,7 +169,7 @@ facts!(
     GossipReport
 );
 facts!(Executions, RecordingReport, WriterReport, FeatureReport);
-facts!(FeedPage, SlotPage, AccountPage, HistoryPage, HoldingsPage, Abilities);
+facts!(ListPage, Vec<Placement>, SlotPage, AccountPage, HoldingsPage, Abilities);
 
 /// Adds to answers on their way to a client. One that does not parse is passed on, for the client to report.
 pub fn amend<T: Facts>(answers: &mut [Answer], mut change: impl FnMut(&mut T)) {

@@ -1,7 +1,8 @@
 //! Parses a path below `/watch/explore/`.
 
-use std::{collections::BTreeMap, str::FromStr};
-use sundog_types::{Pubkey, Signature, Slot};
+use crate::queries::forks::Standing;
+use std::{collections::BTreeMap, fmt, str::FromStr};
+use sundog_types::{Pubkey, RpcSlot, Signature, Slot};
 
 /// What a lookup is about. Its slots are RPC's numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,7 +14,9 @@ pub enum Subject {
     /// An account at each commitment.
     Account(Pubkey),
     /// The transactions that name an address, newest first.
-    History { address: Pubkey, before: Option<Signature> },
+    History { address: Pubkey, before: Option<Position> },
+    /// The blocks that hold any of these transactions.
+    Placements(Vec<Signature>),
     /// The token accounts of a wallet or mint, or the accounts of a program.
     Holdings(Pubkey),
     /// The commands that a localnet accepts.
@@ -44,8 +47,32 @@ pub struct FeedFilter {
     pub outcome: Option<FeedOutcome>,
     /// A program that it calls, directly or through another.
     pub program: Option<Pubkey>,
-    /// Only transactions before this slot and index.
-    pub before: Option<(Slot, u32)>,
+    pub before: Option<Position>,
+}
+
+/// A transaction's place in the ledger, written `SLOT.INDEX`. Unlike a signature, it names one row even after a retry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Position {
+    pub slot: RpcSlot,
+    pub index: u32,
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.slot, self.index)
+    }
+}
+
+impl FromStr for Position {
+    type Err = std::num::ParseIntError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (slot, index) = text.split_once('.').unwrap_or((text, ""));
+        Ok(Self {
+            slot: RpcSlot::new(slot.parse()?),
+            index: index.parse()?,
+        })
+    }
 }
 
 /// What became of a transaction in a block.
@@ -57,10 +84,27 @@ pub enum FeedOutcome {
     RolledBack,
 }
 
+impl FeedOutcome {
+    /// The outcome of a transaction in a block with this standing.
+    #[must_use]
+    pub const fn of(standing: Standing, has_failed: bool) -> Self {
+        match standing {
+            Standing::RolledBack => Self::RolledBack,
+            _ if has_failed => Self::Failed,
+            _ => Self::Succeeded,
+        }
+    }
+}
+
+/// The rows of one page of a list.
+pub const PAGE_ROWS: usize = 25;
+
 /// Gossip messages of each kind that a node reports by default: a few seconds of pushes.
 const GOSSIP_LIMIT: usize = 64;
 
 const NOT_ID: &str = "an execution's ID must be a whole number";
+
+const NOT_POSITION: &str = "`before` must be SLOT.INDEX";
 
 const NOT_ADDRESS: &str = "an address must be 32 bytes in base58";
 
@@ -84,21 +128,12 @@ impl Parameters<'_> {
             Some("rolled-back") => Some(FeedOutcome::RolledBack),
             Some(_) => return Err("`outcome` must be succeeded, failed or rolled-back"),
         };
-        let before = self
-            .0
-            .remove("before")
-            .map(|text| position(text).ok_or("`before` must be SLOT.INDEX"));
         Ok(FeedFilter {
             outcome,
             program: self.take("program", NOT_ADDRESS)?,
-            before: before.transpose()?,
+            before: self.take("before", NOT_POSITION)?,
         })
     }
-}
-
-fn position(text: &str) -> Option<(Slot, u32)> {
-    let (slot, index) = text.split_once('.')?;
-    Some((Slot::new(slot.parse().ok()?), index.parse().ok()?))
 }
 
 impl Subject {
@@ -121,8 +156,11 @@ impl Subject {
             ("account", text) => Self::Account(address(text)?),
             ("history", text) => Self::History {
                 address: address(text)?,
-                before: parameters.take("before", "`before` must be a signature")?,
+                before: parameters.take("before", NOT_POSITION)?,
             },
+            ("placements", list) if list.split(',').count() <= PAGE_ROWS => {
+                Self::Placements(list.split(',').map(signature).collect::<Result<_, _>>()?)
+            }
             ("holdings", text) => Self::Holdings(address(text)?),
             ("poh", slot) => Self::Poh(Slot::new(slot.parse().or(Err("the slot must be a whole number"))?)),
             ("gulfstream", "") => Self::GulfStream,

@@ -80,13 +80,29 @@ pub enum MarkKind {
     Other,
 }
 
-/// The simulation for which preflight last refused the transaction.
+/// The last time that `sendTransaction` refused the transaction.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Rejection {
     pub at: u64,
+    /// RPC's reason, if it refused the transaction without a simulation.
+    pub why: Option<String>,
+    /// Whether it only says that the blockhash is too old.
+    pub is_expiry: bool,
+    /// The simulation that failed.
     pub explanation: Option<Explanation>,
     pub details: Vec<InstructionDetails>,
+}
+
+impl Rejection {
+    /// What the node did, in words that follow its name.
+    #[must_use]
+    pub fn words(&self) -> String {
+        match &self.why {
+            Some(why) => format!("rejected it ({why})"),
+            None => "rejected it in preflight".to_owned(),
+        }
+    }
 }
 
 /// The bundle that the transaction was sent in.

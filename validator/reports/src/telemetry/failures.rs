@@ -50,6 +50,15 @@ impl Failure {
         }
     }
 
+    /// The failure of a transaction that RPC refused without a simulation.
+    #[must_use]
+    pub fn refused(at: u64, signature: Signature, why: String) -> Self {
+        Self {
+            kind: FailureKind::Rejected,
+            ..Self::dropped(at, signature, why)
+        }
+    }
+
     /// The failure of a transaction that the node gave up on.
     #[must_use]
     pub const fn dropped(at: u64, signature: Signature, why: String) -> Self {

@@ -26,14 +26,14 @@ pub enum Cause {
     NodeOffline,
     /// The node waits for peers, or replays its ledger.
     Starting,
-    /// The machine has far more work than CPUs.
-    OverloadedMachine,
     /// A lockout that expires soon enough to wait for it.
     Lockout,
     /// The node cannot leave its fork: it lacks a switch proof, or waiting will not end its lockout.
     SplitVotes,
     VoteThreshold,
     Propagation,
+    /// The machine has far more work than CPUs. It follows the causes that a node can prove, and precedes slowness.
+    OverloadedMachine,
     Behind,
     /// Blocks are not being confirmed or finalized.
     NoProgress,

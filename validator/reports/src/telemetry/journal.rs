@@ -13,6 +13,8 @@ use sundog_types::bounded::{BoundedMap, Evict};
 const BATCH_MAX: usize = 4_096;
 /// Blocks and votes that are known again if another node notes them too. The oldest go first, and are then kept twice.
 const SHARED_MAX: usize = 8_192;
+/// Leaders are noted up to three groups ahead, so that many evicted notes may still name the leaders of the oldest slots.
+const OLDEST_LEADERS_MAX: usize = 3;
 
 /// What notes are about.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +52,8 @@ pub struct Journal {
     network: Network,
     /// The faults as they were at the oldest note.
     oldest_network: Option<Note>,
+    /// The last evicted notes about leaders.
+    oldest_leaders: VecDeque<Note>,
     shared: BoundedMap<(BlockKey, Option<NodeId>), u64>,
 }
 
@@ -69,19 +73,27 @@ impl Journal {
             first,
             network,
             oldest_network,
+            oldest_leaders: VecDeque::new(),
             shared,
         }
     }
 
     /// Adds a note.
     pub fn push(&mut self, note: Note) {
-        if self.notes.len() >= self.capacity {
-            let gone = self
-                .notes
-                .pop_front()
-                .filter(|gone| matches!(gone.what, NoteKind::Network(_)));
-            self.oldest_network = gone.or(self.oldest_network.take());
+        if self.notes.len() >= self.capacity
+            && let Some(gone) = self.notes.pop_front()
+        {
             self.first += 1;
+            match gone.what {
+                NoteKind::Network(_) => self.oldest_network = Some(gone),
+                NoteKind::Leaders { .. } => {
+                    if self.oldest_leaders.len() == OLDEST_LEADERS_MAX {
+                        self.oldest_leaders.pop_front();
+                    }
+                    self.oldest_leaders.push_back(gone);
+                }
+                _ => {}
+            }
         }
         self.notes.push_back(note);
     }
@@ -134,8 +146,12 @@ impl Journal {
             .filter(|known| *known <= self.notes.len() as u64);
         let from = known.unwrap_or_default() as usize;
         let to = self.notes.len().min(from + BATCH_MAX);
-        let missed = self.oldest_network.iter().filter(|_| known.is_none());
-        let notes = missed.chain(self.notes.range(from..to)).cloned().collect();
+        let mut notes = if known.is_none() {
+            self.still_in_force()
+        } else {
+            Vec::new()
+        };
+        notes.extend(self.notes.range(from..to).cloned());
         Batch {
             about: self.about.clone(),
             notes,
@@ -148,12 +164,23 @@ impl Journal {
     #[must_use]
     pub fn into_batch(self) -> Batch {
         let next = self.first + self.notes.len() as u64;
+        let mut notes = self.still_in_force();
+        notes.extend(self.notes);
         Batch {
             about: self.about,
-            notes: self.oldest_network.into_iter().chain(self.notes).collect(),
+            notes,
             next,
             more: false,
         }
+    }
+
+    /// The evicted notes that a reader needs to understand the oldest ones.
+    fn still_in_force(&self) -> Vec<Note> {
+        self.oldest_network
+            .iter()
+            .chain(&self.oldest_leaders)
+            .cloned()
+            .collect()
     }
 }
 
@@ -203,6 +230,23 @@ mod tests {
         assert_eq!(times(&batch), [1, 7, 8, 9]);
         assert!(matches!(&batch.notes[0].what, NoteKind::Network(network) if network.down == [2]));
         assert_eq!(journal.into_batch(), batch);
+    }
+
+    #[test]
+    fn a_full_journal_keeps_the_leaders_of_its_oldest_slots() {
+        let mut journal = journal(1);
+        for at in 1..=5 {
+            journal.push(Note {
+                at,
+                node: NodeId(1),
+                what: NoteKind::Leaders {
+                    from: at,
+                    leaders: Vec::new(),
+                },
+            });
+        }
+        journal.event(6, String::new());
+        assert_eq!(times(&journal.since(0)), [3, 4, 5, 6]);
     }
 
     #[test]

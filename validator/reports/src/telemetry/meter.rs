@@ -1,6 +1,6 @@
 //! Measures how fast a chain grows.
 
-use crate::telemetry::{Pace, State};
+use crate::telemetry::{Cause, Pace, State};
 use std::collections::VecDeque;
 
 /// How often the pace is told, in milliseconds.
@@ -9,6 +9,8 @@ const EVERY_MS: u64 = 1_000;
 const TRANSACTIONS_OVER: usize = 4;
 /// The same for skipped slots, which come four at a time.
 const SKIPPED_OVER: usize = 30;
+/// Confirmations come unevenly, so a few seconds may hold this many slots more than their length allows.
+const JITTER_SLOTS: u64 = 2;
 /// Slots that wait to be confirmed. Further ones are not timed.
 const WAITING_MAX: usize = 1_024;
 
@@ -17,6 +19,8 @@ const WAITING_MAX: usize = 1_024;
 pub struct Totals {
     pub blocks: u64,
     pub transactions: u64,
+    /// The least time that a slot takes, or 0 if that is unknown or blocks may end early.
+    pub slot_ms: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -39,6 +43,11 @@ pub struct Meter {
 impl Meter {
     /// Takes a state. Returns the pace, once a second.
     pub fn note(&mut self, at: u64, state: &State, totals: Totals) -> Option<Pace> {
+        // A node that starts replays blocks that were confirmed long ago.
+        if state.holds.iter().any(|hold| hold.cause == Cause::Starting) {
+            *self = Self::default();
+        }
+
         while let Some((_, began)) = self.waiting.pop_front_if(|(slot, _)| *slot <= state.confirmed) {
             self.latencies = (self.latencies.0 + at.saturating_sub(began), self.latencies.1 + 1);
         }
@@ -64,15 +73,22 @@ impl Meter {
             self.samples[self.samples.len().saturating_sub(TRANSACTIONS_OVER + 1)],
         );
         let transactions = totals.transactions.saturating_sub(recent.totals.transactions);
+
+        // A node that catches up confirms many slots at once. Their transactions took as long as those slots did.
+        let recent_slots = state.confirmed.saturating_sub(recent.confirmed);
+        let chain_ms = recent_slots.saturating_sub(JITTER_SLOTS).saturating_mul(totals.slot_ms);
+        let elapsed_ms = at.saturating_sub(recent.at).max(chain_ms);
+        let hundredths = transactions.saturating_mul(100_000).checked_div(elapsed_ms)?;
+
         let slots = state.confirmed.saturating_sub(oldest.confirmed);
         let skipped = slots.saturating_sub(totals.blocks.saturating_sub(oldest.totals.blocks));
         let (sum, count) = std::mem::take(&mut self.latencies);
         Some(Pace {
-            tps: transactions
-                .saturating_mul(1_000)
-                .checked_div(at.saturating_sub(recent.at))?,
+            tps: hundredths / 100,
+            tps_hundredths: hundredths % 100,
             latency_ms: sum.checked_div(count),
             skipped_percent: skipped.saturating_mul(100) / slots.max(1),
+            is_stalled: recent_slots == 0,
         })
     }
 }
@@ -83,7 +99,11 @@ mod tests {
 
     /// The last pace of a chain with slots of 500 ms, of which every fourth is skipped.
     fn pace(meter: &mut Meter, confirmed: impl Fn(u64) -> u64) -> Option<Pace> {
-        (1..3_000).fold(None, |last, clock| {
+        paces(meter, 100.0, confirmed).pop()
+    }
+
+    fn paces(meter: &mut Meter, transactions_per_slot: f64, confirmed: impl Fn(u64) -> u64) -> Vec<Pace> {
+        let pace = |clock| {
             let state = State {
                 clock,
                 confirmed: confirmed(clock),
@@ -91,10 +111,12 @@ mod tests {
             };
             let totals = Totals {
                 blocks: state.confirmed * 3 / 4,
-                transactions: state.confirmed * 100,
+                transactions: (state.confirmed as f64 * transactions_per_slot) as u64,
+                slot_ms: 500,
             };
-            meter.note(clock * 500, &state, totals).or(last)
-        })
+            meter.note(clock * 500, &state, totals)
+        };
+        (1..3_000).filter_map(pace).collect()
     }
 
     #[test]
@@ -103,14 +125,33 @@ mod tests {
             tps: 200,
             latency_ms: Some(500),
             skipped_percent: 25,
+            ..Pace::default()
         };
         assert_eq!(pace(&mut Meter::default(), |clock| clock - 1), Some(expected));
     }
 
     #[test]
+    fn a_rate_below_one_is_not_rounded_to_zero() {
+        let last = paces(&mut Meter::default(), 0.125, |clock| clock - 1).pop().unwrap();
+        assert_eq!((last.tps, last.tps_hundredths), (0, 25));
+    }
+
+    #[test]
+    fn catching_up_after_a_stall_is_no_peak() {
+        let confirmed = |clock| if (100..300).contains(&clock) { 99 } else { clock - 1 };
+        let paces = paces(&mut Meter::default(), 100.0, confirmed);
+        assert!(paces[70].is_stalled);
+        assert!(paces.iter().all(|pace| pace.tps < 205));
+    }
+
+    #[test]
     fn a_chain_that_confirms_nothing_has_no_latency_and_takes_no_more_memory() {
         let mut meter = Meter::default();
-        assert_eq!(pace(&mut meter, |_| 0), Some(Pace::default()));
+        let stalled = Pace {
+            is_stalled: true,
+            ..Pace::default()
+        };
+        assert_eq!(pace(&mut meter, |_| 0), Some(stalled));
         assert_eq!(
             (meter.waiting.len(), meter.samples.len()),
             (WAITING_MAX, SKIPPED_OVER + 1)

@@ -18,6 +18,7 @@
 //! Nodes, sockets and clocks.
 
 mod diagnosis;
+mod diagnosis_history;
 pub mod event;
 pub mod explanation;
 mod failures;
@@ -32,6 +33,7 @@ pub mod trace;
 mod worded;
 
 pub use diagnosis::{Condition, Diagnosis, Finding};
+pub use diagnosis_history::DiagnosisHistory;
 pub use failures::{Failure, Failures};
 pub use glance::{Glance, Row};
 pub use hold::{Cause, Duty, Hold, SKIP_WINDOW_SLOTS};

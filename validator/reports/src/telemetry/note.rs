@@ -200,10 +200,16 @@ impl Vote {
 pub struct Pace {
     /// Confirmed transactions a second, votes included.
     pub tps: u64,
+    /// The hundredths that `tps` leaves out. A supervisor of `bbde850d` reads only whole numbers.
+    #[serde(default)]
+    pub tps_hundredths: u64,
     /// The mean time from the start of a slot until it or a later one was confirmed. `None` if none was.
     pub latency_ms: Option<u64>,
     /// The share of slots without a confirmed block.
     pub skipped_percent: u64,
+    /// Whether nothing was confirmed in the last seconds. `skipped_percent` then says nothing about them.
+    #[serde(default)]
+    pub is_stalled: bool,
 }
 
 /// The slots that a node has reached.
@@ -226,6 +232,9 @@ pub struct State {
     /// What is wrong with it, in a word or two.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
+    /// The slot that apps see while a cheatcode has paused the clock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub paused_at: Option<u64>,
 }
 
 impl State {

@@ -1,8 +1,8 @@
 //! A history for the dashboard to show offline: the nodes' notes, and their answers to the questions that it may ask.
 
 use crate::{
-    queries::{Answer, Facts as _, Numbering, Question, failures::FailureReport, query::rank_poh},
-    telemetry::{Batch, Diagnosis, Glance, NoteKind, trace::Journey},
+    queries::{Answer, Facts as _, Numbering, Question, Silence, failures::FailureReport, query::rank_poh},
+    telemetry::{Batch, DiagnosisHistory, Note, NoteKind, event::Code, trace::Journey},
 };
 use serde::Serialize;
 use serde_json::json;
@@ -15,8 +15,8 @@ use sundog_types::{
 /// The most bytes of answers in a recording, before it is packed. Transactions come before shreds, newer before older.
 const ANSWER_BYTES_MAX: usize = 32 << 20;
 
-/// The newest blocks whose entries a recording has. Their hashes do not compress.
-const POH_BLOCKS_MAX: usize = 64;
+/// The blocks whose entries a recording has. Their hashes do not compress, and take about 3 kB for each.
+const POH_BLOCKS_MAX: usize = 256;
 
 /// The newest gossip messages of each kind in a recording. The nodes share this equally.
 const GOSSIP_MESSAGES_MAX: usize = 2_048;
@@ -28,8 +28,9 @@ pub struct Recording {
     numbering: Numbering,
     /// By question, as JSON. The page decodes only what it shows.
     answers: BTreeMap<String, String>,
-    /// Each change of the cluster's diagnosis, with its time.
-    diagnoses: Vec<(u64, Diagnosis)>,
+    diagnoses: DiagnosisHistory,
+    /// The nodes whose answers are missing.
+    pub silent: Vec<Silence>,
 }
 
 impl Recording {
@@ -69,21 +70,24 @@ impl Recording {
             .chain(blocks.map(|(slot, _)| Question::Shreds(slot)))
         {
             let answered = ask(question);
-            if let Question::Transaction(signature) = question {
-                let journey = json!(Journey::new(&answered, &batch.about.members).for_dashboard()).to_string();
-                bytes += journey.len();
-                answers.insert(format!("trace/{signature}"), journey);
-            }
+            let (path, answered) = match question {
+                Question::Transaction(signature) => {
+                    let journey = Journey::new(&answered, &batch.about.members);
+                    (format!("trace/{signature}"), journey.for_dashboard())
+                }
+                _ => (question.to_string(), answered),
+            };
 
             let json = serde_json::to_string(&answered).expect("facts serialise");
             bytes += json.len();
-            answers.insert(question.to_string(), json);
+            answers.insert(path, json);
             if bytes >= ANSWER_BYTES_MAX {
                 break;
             }
         }
         Self {
-            diagnoses: diagnoses(&batch, &numbering),
+            diagnoses: DiagnosisHistory::of(&batch, &numbering),
+            silent: Vec::new(),
             batch,
             numbering,
             answers,
@@ -103,11 +107,7 @@ impl Recording {
             json!(explore(&format!("gossip?limit={limit}"))).to_string(),
         );
 
-        let slots = self.batch.notes.iter().filter_map(|note| match note.what {
-            NoteKind::Block { key, .. } => self.numbering.reachable(key.0),
-            _ => None,
-        });
-        for slot in slots.into_iter().collect_set().into_iter().rev().take(POH_BLOCKS_MAX) {
+        for slot in self.poh_slots() {
             let mut answers = explore(&format!("poh/{slot}"));
             rank_poh(&mut answers);
             answers.truncate(1);
@@ -115,38 +115,71 @@ impl Recording {
                 .insert(format!("explore/poh/{slot}"), json!(answers).to_string());
         }
     }
-}
 
-/// Replays the notes a second at a time, and returns each change of the diagnosis with its time.
-fn diagnoses(batch: &Batch, numbering: &Numbering) -> Vec<(u64, Diagnosis)> {
-    let mut notes: Vec<_> = batch.notes.iter().collect();
-    notes.compact_sort_by_key(|note| note.at);
-    let mut glance = Glance::default();
-    glance.numbering.clone_from(numbering);
-
-    let mut changes: Vec<(u64, Diagnosis)> = Vec::new();
-    for second in notes.chunk_by(|a, b| a.at / 1_000 == b.at / 1_000 && !matches!(a.what, NoteKind::Network(_))) {
-        let notes = second.iter().copied().cloned().collect();
-        glance.take(Batch {
-            about: batch.about.clone(),
-            notes,
-            ..Batch::default()
-        });
-        let diagnosis = glance.diagnosis();
-        if changes.last().is_none_or(|(_, last)| *last != diagnosis) {
-            changes.push((second[second.len() - 1].at, diagnosis));
+    /// The blocks that are closest in time to an incident or to the end.
+    fn poh_slots(&self) -> Vec<u64> {
+        let mut moments = Vec::from_iter(self.batch.notes.iter().map(|note| note.at).max());
+        for Note { at, what, .. } in &self.batch.notes {
+            let is_incident = match what {
+                NoteKind::Network(_) | NoteKind::Broken(_) => true,
+                NoteKind::Event(event) => matches!(event.code, Some(Code::DeadSlot | Code::DuplicateDetected)),
+                _ => false,
+            };
+            if is_incident {
+                moments.push(*at);
+            }
         }
+
+        let mut distances = BTreeMap::new();
+        for Note { at, what, .. } in &self.batch.notes {
+            if let NoteKind::Block { key, .. } = what
+                && let Some(slot) = self.numbering.reachable(key.0)
+            {
+                distances.insert(slot, moments.iter().map(|moment| moment.abs_diff(*at)).min());
+            }
+        }
+
+        let mut slots = Vec::from_iter(distances);
+        slots.compact_sort_by_key(|(_, distance)| *distance);
+        slots.into_iter().take(POH_BLOCKS_MAX).map(|(slot, _)| slot).collect()
     }
-    changes
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        queries::NodeId,
-        telemetry::{BlockKey, Note},
-    };
+    use crate::{queries::NodeId, telemetry::BlockKey};
+
+    /// A block for each slot, at the time of its number.
+    fn blocks(slots: std::ops::RangeInclusive<u64>) -> Batch {
+        let block = |slot| Note {
+            at: slot,
+            node: NodeId(1),
+            what: NoteKind::Block {
+                key: BlockKey(slot, 1),
+                parent: BlockKey(0, 1),
+                transactions: 0,
+                last: None,
+            },
+        };
+        Batch {
+            notes: slots.map(block).collect(),
+            ..Batch::default()
+        }
+    }
+
+    #[test]
+    fn a_long_recording_has_the_entries_around_its_incident_and_at_its_end() {
+        let mut batch = blocks(1..=2_000);
+        batch.notes.push(Note {
+            at: 500,
+            node: NodeId::ALL,
+            what: NoteKind::Network(Box::default()),
+        });
+        let slots = Recording::new(batch, Numbering::default(), &[], |_| Vec::new()).poh_slots();
+        assert_eq!(slots.len(), POH_BLOCKS_MAX);
+        assert!([420, 500, 580, 1_920, 2_000].iter().all(|slot| slots.contains(slot)));
+    }
 
     #[test]
     fn a_question_is_read_from_its_path() {
@@ -166,19 +199,6 @@ mod tests {
 
     #[test]
     fn a_full_recording_has_the_answers_about_the_newest_blocks() {
-        let block = |slot| NoteKind::Block {
-            key: BlockKey(slot, 1),
-            parent: BlockKey(0, 1),
-            transactions: 0,
-            last: None,
-        };
-        let notes = (1..=5)
-            .map(|slot| Note {
-                at: slot,
-                node: NodeId(1),
-                what: block(slot),
-            })
-            .collect();
         let half = |question| match question {
             Question::Failures => Vec::new(),
             _ => vec![Answer {
@@ -186,15 +206,7 @@ mod tests {
                 facts: "x".repeat(ANSWER_BYTES_MAX / 2).into(),
             }],
         };
-        let recording = Recording::new(
-            Batch {
-                notes,
-                ..Batch::default()
-            },
-            Numbering::default(),
-            &[],
-            half,
-        );
+        let recording = Recording::new(blocks(1..=5), Numbering::default(), &[], half);
         assert_eq!(
             recording.answers.keys().collect::<Vec<_>>(),
             ["failures", "shreds/4", "shreds/5"]

@@ -196,14 +196,9 @@ fn token_change(meta: &StatusMeta, index: usize) -> Option<TokenChange> {
     })
 }
 
-/// An amount in whole tokens, without trailing zeros. It avoids floats, which would round large amounts.
+/// An amount in whole tokens, as RPC shows it.
 fn ui_amount(balance: &TokenBalance) -> String {
-    let decimals = usize::from(balance.decimals);
-    let digits = format!("{:0width$}", balance.amount, width = decimals + 1);
-    let (whole, fraction) = digits.split_at(digits.len() - decimals);
-    format!("{whole}.{}", fraction.trim_end_matches('0'))
-        .trim_end_matches('.')
-        .to_owned()
+    sundog_rpc::decode::transaction_token_amount(balance.amount, balance.decimals)
 }
 
 #[cfg(test)]

@@ -1,19 +1,13 @@
-//! One address: its account at each commitment, and its transactions.
+//! An account at each commitment.
 
-use super::row::{PAGE_ROWS, RowBlock};
-use crate::{
-    BankFacts,
-    explorer::forks::{Forks, is_listed_at},
-    view::bank_at,
-};
+use crate::{BankFacts, view::bank_at};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use sha2::{Digest as _, Sha256};
 use solana_account::{Account, AccountSharedData, ReadableAccount as _};
-use sundog_ledger::{LedgerError, Page};
 use sundog_node::View;
-use sundog_reports::queries::pages::{AccountPage, AccountState, HistoryPage, Level};
+use sundog_reports::queries::pages::{AccountPage, AccountState, Level};
 use sundog_rpc::{BankView, Commitment, decode};
-use sundog_types::{Hash, Pubkey, RpcSlot, Signature};
+use sundog_types::{Hash, Pubkey, RpcSlot};
 
 /// The most bytes of an account's data that are parsed and sent. The hash covers all of them.
 const DATA_BYTES_MAX: usize = 128 << 10;
@@ -29,11 +23,15 @@ pub(super) fn describe(view: &View, address: &Pubkey, may_import: bool) -> Accou
         let program_data = account
             .as_ref()
             .and_then(|account| program_data(&bank, address, account));
-        let found = (account, program_data);
+        // Interest or a new multiplier changes the amount of an account that is otherwise the same.
+        let tokens = account
+            .as_ref()
+            .and_then(|account| decode::token_amount(&bank, account));
+        let found = (account, program_data, tokens);
 
         let index = seen.iter().position(|earlier| *earlier == found).unwrap_or(seen.len());
         if index == seen.len() {
-            let (account, program_data) = &found;
+            let (account, program_data, tokens) = &found;
             // The hash is enough to show an upgrade, so leave out the code itself.
             let code = program_data.as_ref().map(|(address, code)| AccountState {
                 data: None,
@@ -42,6 +40,7 @@ pub(super) fn describe(view: &View, address: &Pubkey, may_import: bool) -> Accou
             let own = account.as_ref().map(|account| state(&bank, address, account));
             states.push(own.map(|own| AccountState {
                 program_data: code.map(Box::new),
+                tokens: tokens.clone(),
                 ..own
             }));
             seen.push(found);
@@ -93,48 +92,8 @@ fn state(bank: &BankFacts, address: &Pubkey, account: &AccountSharedData) -> Acc
         space: data.len(),
         data_hash: Hash::new_from_array(Sha256::digest(data).into()).to_string(),
         data: Some(STANDARD.encode(head)),
+        tokens: None,
         program_data: None,
         decoded: decode::account(bank, address, &shortened.into()),
     }
-}
-
-/// A page of the transactions that name an address, newest first.
-pub(super) fn history(
-    forks: &Forks<'_>,
-    address: &Pubkey,
-    before: Option<Signature>,
-    commitment: Commitment,
-) -> Result<HistoryPage, LedgerError> {
-    let is_listed = |slot| {
-        slot >= forks.timeline.first_slot()
-            && forks
-                .standing(slot)
-                .is_ok_and(|standing| is_listed_at(standing, commitment))
-    };
-
-    // One extra record tells whether there is another page.
-    let page = Page {
-        before,
-        until: None,
-        limit: PAGE_ROWS + 1,
-    };
-    let records = forks.ledger.signatures_for_address(address, &page, &is_listed)?;
-
-    let mut rows = Vec::new();
-    for record in records.iter().take(PAGE_ROWS) {
-        let Some(executed) = forks.ledger.transaction_at(record.slot, record.index)? else {
-            continue;
-        };
-        let standing = forks.standing(record.slot)?;
-        let block = RowBlock {
-            number: forks.number(record.slot),
-            standing,
-            time: record.block_time.unwrap_or_default(),
-        };
-        rows.push(block.row(record.index, &executed, Some(address)));
-    }
-    Ok(HistoryPage {
-        rows,
-        has_older: records.len() > PAGE_ROWS,
-    })
 }

@@ -1,9 +1,12 @@
 //! One slot: its block and a page of the block's transactions, or why there is none.
 
-use super::row::{PAGE_ROWS, RowBlock};
+use super::row::RowBlock;
 use crate::explorer::{forks::Forks, mechanisms::poh};
 use sundog_ledger::{Block, LedgerError};
-use sundog_reports::queries::pages::{Absence, BlockSummary, Reward, SlotContents, SlotPage};
+use sundog_reports::queries::{
+    pages::{Absence, BlockSummary, Reward, SlotContents, SlotPage},
+    subject::PAGE_ROWS,
+};
 use sundog_types::{RpcSlot, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 
 /// The most rewards that are listed. The first blocks of an epoch pay thousands.

@@ -1,9 +1,10 @@
 //! The feature gates of a bank.
 
-use sundog_reports::queries::features::{FeatureReport, Gate, GateState, Moment, SlotTimeChange};
+use sundog_reports::queries::features::{FeatureReport, Gate, GateState, GateSupport, Moment, SlotTimeChange};
 use sundog_runtime::{
     Bank,
     bank::{GateMoment, GateStatus},
+    rules::Support,
 };
 use sundog_types::RpcSlot;
 
@@ -34,6 +35,11 @@ fn gate(status: GateStatus) -> Gate {
         name: status.gate.name.to_owned(),
         address: status.gate.id.to_string(),
         state,
+        support: match status.gate.support {
+            Support::Gated => GateSupport::Gated,
+            Support::Permanent => GateSupport::Permanent,
+            Support::Unsupported => GateSupport::Unsupported,
+        },
         activation: status.activation.map(moment),
         slot_time,
         follows_travel: status.follows_travel,

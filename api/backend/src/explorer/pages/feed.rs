@@ -3,7 +3,7 @@
 //! The index is built from the ledger by the request that needs it, on an RPC thread. It costs nothing while nobody
 //! watches. Each request reads a bounded number of transactions, newest first, and says which slots it covers.
 
-use super::row::{PAGE_ROWS, RowBlock};
+use super::row::RowBlock;
 use crate::explorer::forks::{Forks, is_listed_at};
 use std::{
     cmp::Reverse,
@@ -13,8 +13,8 @@ use std::{
 use sundog_ledger::{LedgerError, SlotMeta};
 use sundog_reports::queries::{
     forks::Standing,
-    pages::FeedPage,
-    subject::{FeedFilter, FeedOutcome},
+    pages::{FeedCoverage, ListPage},
+    subject::{FeedFilter, FeedOutcome, PAGE_ROWS, Position},
 };
 use sundog_rpc::Commitment;
 use sundog_types::{
@@ -101,11 +101,7 @@ impl IndexedBlock {
             None => &self.all,
         };
         let has_outcome = |entry: &&Entry| {
-            let outcome = match (self.standing, entry.failed) {
-                (Standing::RolledBack, _) => FeedOutcome::RolledBack,
-                (_, true) => FeedOutcome::Failed,
-                (_, false) => FeedOutcome::Succeeded,
-            };
+            let outcome = FeedOutcome::of(self.standing, entry.failed);
             filter.outcome.is_none_or(|wanted| wanted == outcome)
         };
         entries.iter().rev().filter(has_outcome).map(|entry| entry.index)
@@ -162,12 +158,12 @@ impl Feed {
         forks: &Forks<'_>,
         filter: &FeedFilter,
         commitment: Commitment,
-    ) -> Result<FeedPage, LedgerError> {
+    ) -> Result<ListPage, LedgerError> {
         let first_slot = self.refresh(forks)?;
-        let mut page = FeedPage {
-            rows: Vec::new(),
+        let mut rows = Vec::new();
+        let mut has_older = false;
+        let mut coverage = FeedCoverage {
             matching: 0,
-            older: 0,
             first_slot: forks.number(Slot::new(first_slot)),
             last_slot: forks.number(forks.tip()),
             is_loading: first_slot > self.floor,
@@ -182,26 +178,28 @@ impl Feed {
         {
             let number = forks.number(slot);
             for index in block.matching(filter) {
-                page.matching += 1;
-                if filter
-                    .before
-                    .is_some_and(|before| (number.get(), index) >= (before.0.get(), before.1))
-                {
+                coverage.matching += usize::from(block.standing >= Standing::Processed);
+                let position = Position { slot: number, index };
+                if filter.before.is_some_and(|before| position >= before) {
                     continue;
                 }
-                if page.rows.len() == PAGE_ROWS {
-                    page.older += 1;
+                if rows.len() == PAGE_ROWS {
+                    has_older = true;
                 } else if let Some(executed) = forks.ledger.transaction_at(slot, index)? {
                     let block = RowBlock {
                         number,
                         standing: block.standing,
                         time: block.time,
                     };
-                    page.rows.push(block.row(index, &executed, None));
+                    rows.push(block.row(index, &executed, None));
                 }
             }
         }
-        Ok(page)
+        Ok(ListPage {
+            rows,
+            has_older,
+            coverage: Some(coverage),
+        })
     }
 
     /// Indexes blocks from the tip downward, without a gap. Returns the lowest slot that is covered.
@@ -401,7 +399,7 @@ mod tests {
                 .expect("it is readable")
         }
 
-        fn page(&self, feed: &mut Feed, query: &str) -> FeedPage {
+        fn page(&self, feed: &mut Feed, query: &str) -> ListPage {
             let lookup: sundog_server::dashboard::Lookup = format!("feed?{query}").parse().expect("a lookup");
             let sundog_reports::queries::subject::Subject::Feed(filter) = &lookup.subject else {
                 panic!("not a feed")
@@ -410,7 +408,11 @@ mod tests {
         }
     }
 
-    fn listed(page: &FeedPage) -> Vec<String> {
+    fn matching(page: &ListPage) -> usize {
+        page.coverage.as_ref().expect("a feed has it").matching
+    }
+
+    fn listed(page: &ListPage) -> Vec<String> {
         let line = |row: Value| {
             format!(
                 "{}.{} {}",
@@ -430,8 +432,8 @@ mod tests {
         chain.commit(&[0], 1, &[1, 2]);
         let first = chain.page(&mut feed, "");
         assert_eq!(
-            (first.rows.len(), first.matching, first.older, first.is_loading),
-            (PAGE_ROWS, 32, 7, false)
+            (first.rows.len(), matching(&first), first.has_older),
+            (PAGE_ROWS, 32, true)
         );
         assert_eq!(listed(&first).last().expect("a row"), "1.7 confirmed");
         assert_eq!(chain.page(&mut feed, "before=1.7").rows.len(), 7);
@@ -440,18 +442,14 @@ mod tests {
             ["2.0 processed", "1.28 confirmed"]
         );
         assert_eq!(
-            chain
-                .page(&mut feed, &format!("program={APP}&outcome=failed&commitment=confirmed"))
-                .matching,
+            matching(&chain.page(&mut feed, &format!("program={APP}&outcome=failed&commitment=confirmed"))),
             15
         );
         assert_eq!(
-            chain
-                .page(&mut feed, &format!("program={APP}&outcome=succeeded"))
-                .matching,
+            matching(&chain.page(&mut feed, &format!("program={APP}&outcome=succeeded"))),
             0
         );
-        assert_eq!(chain.page(&mut feed, "commitment=finalized").matching, 0);
+        assert_eq!(matching(&chain.page(&mut feed, "commitment=finalized")), 0);
     }
 
     #[test]
@@ -475,6 +473,7 @@ mod tests {
             listed(&chain.page(&mut feed, "outcome=rolled-back")),
             ["4.0 rolled-back"]
         );
+        assert_eq!(matching(&chain.page(&mut feed, "")), 2);
         let fork = json!(chain.read(|forks| forks.lost_fork(Slot::new(4))));
         assert_eq!(fork, json!({"base": 1, "lost": [2, 4], "won": [3, 5]}));
     }
@@ -489,7 +488,7 @@ mod tests {
             ..Feed::default()
         };
         let mut covered = |chain: &Chain| {
-            let page = chain.page(&mut feed, "");
+            let page = chain.page(&mut feed, "").coverage.expect("a feed has it");
             (page.first_slot.get(), page.matching, page.is_loading)
         };
         (1..=9).for_each(|slot| chain.block(slot, slot - 1, 10));

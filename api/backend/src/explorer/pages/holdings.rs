@@ -2,14 +2,11 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use solana_account::{AccountSharedData, ReadableAccount as _};
-use spl_token_2022_interface::{
-    extension::StateWithExtensions,
-    state::{Account, Mint},
-};
+use spl_token_2022_interface::{extension::StateWithExtensions, state::Account};
 use std::cmp::Reverse;
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
 use sundog_reports::queries::pages::{HoldingsPage, OwnedAccount, TokenAccount};
-use sundog_rpc::BankView;
+use sundog_rpc::{BankView, decode};
 use sundog_types::{Pubkey, compact::CompactSort};
 
 /// The most accounts of one program that a request reads. Beyond that, the answer says that it is partial.
@@ -87,7 +84,9 @@ fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> HoldingsPage 
             owner: owner.to_string(),
             mint: mint.to_string(),
             amount: *amount,
-            decimals: decimals(bank, mint).unwrap_or(0),
+            tokens: bank
+                .account(address)
+                .and_then(|account| decode::token_amount(bank, &account)),
         });
     }
     HoldingsPage {
@@ -96,13 +95,4 @@ fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> HoldingsPage 
         count: found.len(),
         is_partial,
     }
-}
-
-fn decimals(bank: &dyn BankView, mint: &Pubkey) -> Option<u8> {
-    Some(
-        StateWithExtensions::<Mint>::unpack(bank.account(mint)?.data())
-            .ok()?
-            .base
-            .decimals,
-    )
 }

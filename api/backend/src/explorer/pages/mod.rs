@@ -9,6 +9,7 @@ mod bundles;
 mod executions;
 mod features;
 mod feed;
+mod history;
 mod holdings;
 mod row;
 
@@ -72,7 +73,8 @@ impl Explorer {
                 let may_import = self.chain.presence(address, Commitment::Processed) != Presence::Known;
                 account::describe(view, address, may_import).to_json()
             }
-            Subject::History { address, before } => account::history(&forks, address, *before, commitment)?.to_json(),
+            Subject::History { address, before } => history::page(&forks, address, *before, commitment)?.to_json(),
+            Subject::Placements(signatures) => history::placements(&forks, signatures)?.to_json(),
             Subject::Holdings(address) => {
                 holdings::describe(&BankFacts::numbered(bank_at(view, commitment)), address).to_json()
             }

@@ -4,9 +4,6 @@ use crate::explorer::explain::explain;
 use sundog_reports::queries::{forks::Standing, pages::Row};
 use sundog_types::{Pubkey, RpcSlot, executed::ExecutedTransaction};
 
-/// The rows of one page of a list.
-pub(super) const PAGE_ROWS: usize = 25;
-
 /// What the rows of one block have in common.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RowBlock {

@@ -11,11 +11,11 @@ use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
 use sundog_faults::{Fault, Flaw};
 use sundog_ledger::{Ledger, MemoryStore};
-use sundog_node::View;
+use sundog_node::{Effect, Event, Observer, View};
 use sundog_reports::{
     queries::{Answer, NodeId, subject::Subject},
     telemetry::{
-        Member,
+        Member, NoteKind,
         trace::{Journey, Status},
     },
 };
@@ -366,4 +366,32 @@ fn an_instant_chain_without_loss_has_padding_but_no_tree() {
         block["direct"] == true && count("padding") > 20 && count("recovered") < count("turbine"),
         "{block}"
     );
+}
+
+#[test]
+fn a_node_that_has_not_replayed_a_slot_waits_before_it_gives_its_number() {
+    let mut world = World::new(WorldConfig {
+        setup: Setup {
+            cheatcodes: true,
+            ..Setup::default()
+        },
+        ..WorldConfig::default()
+    });
+    let publish = |world: &World| Effect::Publish(world.hosts[0].observed.view.clone().unwrap());
+    let duplicate = Effect::Event(Event::Duplicate {
+        slot: Slot::new(3),
+        why: String::new(),
+    });
+    let mut observer = Observer::new(&Pubkey::default());
+    let mut events = |effect: &Effect| {
+        let notes = observer.see(0, effect);
+        notes.filter(|note| matches!(note.what, NoteKind::Event(_))).count()
+    };
+
+    events(&publish(&world));
+    let early = Vec::from_iter((0..300).map(|_| events(&duplicate)));
+    assert_eq!((early[0], early[299]), (0, 1), "only so many wait");
+
+    world.run_until(Duration::from_secs(3), |_| false);
+    assert_eq!(events(&publish(&world)) + early.iter().sum::<usize>(), 300);
 }

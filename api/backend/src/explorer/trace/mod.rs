@@ -100,7 +100,7 @@ pub(crate) fn read(
     })
 }
 
-/// Adds what the node's list of failures says about the transaction: its preflight rejection, or why it was dropped.
+/// Adds what the node's list of failures says about the transaction: why it was rejected or dropped.
 pub(crate) fn add_failures(report: &mut TransactionReport, signature: &Signature, marks: &[Mark], failures: &Failures) {
     for failure in failures.iter().filter(|failure| failure.signature == *signature) {
         if let Some(simulated) = &failure.simulated {
@@ -113,8 +113,16 @@ pub(crate) fn add_failures(report: &mut TransactionReport, signature: &Signature
             }
             report.rejection = Some(Rejection {
                 at: failure.at,
+                why: None,
+                is_expiry: failure.is_expiry,
                 explanation: Some(explanation),
                 details: instruction_details(simulated),
+            });
+        } else if failure.kind == FailureKind::Rejected {
+            report.rejection = Some(Rejection {
+                at: failure.at,
+                why: Some(failure.why.clone()),
+                ..Rejection::default()
             });
         } else if failure.kind == FailureKind::Dropped {
             steps::restore_drop(&mut report.steps, marks, failure);

@@ -21,7 +21,8 @@ use sundog_server::dashboard::WorkspaceIdls;
 use sundog_terminal::{invocation::meant, tell};
 use sundog_types::Signature;
 
-pub(super) const UNKNOWN: &str = "no running node knows this transaction; it was not sent here, or has been purged";
+pub(super) const UNKNOWN: &str =
+    "no running node knows this transaction; it has not arrived, or was forgotten in a restart or a purge";
 
 /// Arguments of `sundog explain`.
 #[derive(Args)]

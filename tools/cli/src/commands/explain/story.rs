@@ -3,7 +3,7 @@
 use super::{arguments, blame::Blame, output::Output, trace};
 use serde::Serialize;
 use serde_json::json;
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::collections::BTreeMap;
 use sundog_console::nodes::Nodes;
 use sundog_debug::report::{Report, Run};
 use sundog_reports::queries::{
@@ -12,6 +12,7 @@ use sundog_reports::queries::{
     query,
     transaction::{BlockReport, Fate, TransactionReport},
 };
+use sundog_reports::telemetry::trace::Outcome;
 use sundog_runtime::bank::retained::Kind;
 use sundog_server::dashboard::WorkspaceIdls;
 use sundog_types::{RpcSlot, Signature};
@@ -69,52 +70,31 @@ impl Story {
 
     /// `None` if no node knows the transaction.
     pub(super) fn of(reports: &[Reply<TransactionReport>]) -> Option<Self> {
-        // A node that is cut off still takes a block for open after the others have abandoned it.
-        let blocks = Vec::from_iter(reports.iter().flat_map(|report| &report.blocks));
-        let is_abandoned = |slot| {
-            blocks
-                .iter()
-                .any(|block| block.slot == slot && block.fate == Fate::Abandoned)
-        };
-        let standing = blocks
-            .iter()
-            .filter(|block| block.fate >= Fate::Confirmed || !is_abandoned(block.slot));
-        if let Some(block) = standing.max_by_key(|block| (block.fate, block.slot)) {
-            return Some(Self::of_block(block));
-        }
-        if reports.iter().any(|report| report.is_purged) {
-            return None;
-        }
-
-        // Among equally good reasons, the later ones come from retries.
-        let steps = reports
-            .iter()
-            .flat_map(|report| report.steps.iter().map(|step| (&report.name, step)));
-        if let Some((name, cause)) = steps.max_by_key(|(_, step)| (step.blame, Reverse(step.at))) {
-            return Some(if cause.blame > 0 {
-                Self::new(Status::Dropped, format!("dropped: {name} {}", cause.words))
-            } else if blocks.is_empty() {
-                Self::new(Status::Pending, "not landed yet: it is on its way to a leader")
-            } else {
-                Self::new(Status::Pending, "not landed: its block was abandoned")
-            });
-        }
-
-        for report in reports {
-            if let Some(rejection) = report.rejection.clone() {
-                let headline = format!(
-                    "rejected by the preflight of {}, so it was never sent and paid no fee",
-                    report.name
-                );
-                let story = Self::new(Status::Rejected, headline);
-                return Some(Self {
-                    explanation: rejection.explanation,
-                    details: rejection.details,
-                    ..story
-                });
+        Some(match Outcome::of(reports) {
+            Outcome::Landed(block) => Self::of_block(block),
+            Outcome::Purged | Outcome::Unknown => return None,
+            Outcome::Dropped((name, mark)) | Outcome::RolledBack(_, Some((name, mark))) => {
+                Self::new(Status::Dropped, format!("dropped: {name} {}", mark.words))
             }
-        }
-        (!blocks.is_empty()).then(|| Self::new(Status::Dropped, "dropped: its block was abandoned"))
+            // Without any step, no node is retrying it.
+            Outcome::RolledBack(..) if reports.iter().all(|report| report.steps.is_empty()) => {
+                Self::new(Status::Dropped, "dropped: its block was abandoned")
+            }
+            Outcome::RolledBack(..) => Self::new(Status::Pending, "not landed: its block was abandoned"),
+            Outcome::Pending => Self::new(Status::Pending, "not landed yet: it is on its way to a leader"),
+            Outcome::Rejected((name, rejection)) => {
+                let rejected = match &rejection.why {
+                    Some(why) => format!("rejected by {name} ({why})"),
+                    None => format!("rejected by the preflight of {name}"),
+                };
+                let headline = format!("{rejected}, so it was never sent and paid no fee");
+                Self {
+                    explanation: rejection.explanation.clone(),
+                    details: rejection.details.clone(),
+                    ..Self::new(Status::Rejected, headline)
+                }
+            }
+        })
     }
 
     fn of_block(block: &BlockReport) -> Self {

@@ -15,7 +15,7 @@ pub(super) enum Remedy {
     Restart(usize),
     RestartWithoutTower(usize),
     HardFork,
-    Down,
+    Stop,
     Reset,
 }
 
@@ -24,7 +24,7 @@ impl Remedy {
     pub(super) const fn restarted_node(self) -> Option<usize> {
         match self {
             Self::Restart(node) | Self::RestartWithoutTower(node) => Some(node),
-            Self::Heal | Self::Resume(_) | Self::HardFork | Self::Down | Self::Reset => None,
+            Self::Heal | Self::Resume(_) | Self::HardFork | Self::Stop | Self::Reset => None,
         }
     }
 }
@@ -38,7 +38,7 @@ impl fmt::Display for Remedy {
             Self::Restart(node) => write!(f, "restart {node}"),
             Self::RestartWithoutTower(node) => write!(f, "restart {node} --vote-without-tower"),
             Self::HardFork => f.write_str("restart --hard-fork"),
-            Self::Down => f.write_str("down"),
+            Self::Stop => f.write_str("stop"),
             Self::Reset => f.write_str("--reset"),
         }
     }
@@ -71,7 +71,7 @@ impl Glance {
         let is_permanent = is_halted && commands.is_empty() && self.is_idle();
         if is_permanent && diagnosis.has(Cause::StakeOffline) {
             // Every node runs, so this stake has no validator, and a hard fork would wait for it forever.
-            commands.extend([Remedy::Down, Remedy::Reset]);
+            commands.extend([Remedy::Stop, Remedy::Reset]);
         } else if is_permanent
             || is_halted && (diagnosis.has(Cause::NoLeaderSchedule) || diagnosis.has(Cause::BankHashMismatch))
         {

@@ -156,12 +156,16 @@ fn an_overloaded_machine_is_named_before_its_symptoms_and_only_if_there_are_any(
         .expect("an overload");
     note(&mut glance, 0, NodeId::ALL, event);
     assert_eq!(glance.diagnosis().state, Condition::Healthy);
-    advance(&mut glance, 60, 58, Some(Cause::Lockout));
+    advance(&mut glance, 60, 58, Some(Cause::Behind));
     let text = glance.diagnosis().to_string();
     assert!(
         text.contains("since slot 60; overloaded machine: the load average is 70 on 2 CPUs"),
         "{text}"
     );
+
+    advance(&mut glance, 61, 59, Some(Cause::Lockout));
+    let causes = Vec::from_iter(glance.diagnosis().causes.iter().map(|finding| finding.cause));
+    assert_eq!(causes, [Cause::Lockout, Cause::OverloadedMachine]);
 }
 
 #[test]

@@ -12,6 +12,8 @@ use crate::queries::{NodeId, text::grouped};
 const LATE_MS: u64 = 2_000;
 /// A node's first forwards leave together. One that leaves this much later is a retry, even to a new leader.
 const RETRY_AFTER_MS: u64 = 100;
+/// No working link takes this long to deliver a forward.
+const CUT_OFF_MS: u64 = 1_500;
 
 /// The steps up to the time `end`. Once the transaction is in a block, its other copies do not matter.
 pub(super) fn steps(nodes: &[NodeReport], end: u64, names: Names<'_>) -> Vec<Step> {
@@ -63,7 +65,7 @@ pub(super) fn steps(nodes: &[NodeReport], end: u64, names: Names<'_>) -> Vec<Ste
 
     for report in nodes {
         let Some(rejection) = &report.rejection else { continue };
-        let text = format!("{} rejected it in preflight", report.name);
+        let text = format!("{} {}", report.name, rejection.words());
         steps.push(Step {
             tone: Tone::Bad,
             ..Step::new(Mechanism::GulfStream, rejection.at, report.node, text)
@@ -71,6 +73,25 @@ pub(super) fn steps(nodes: &[NodeReport], end: u64, names: Names<'_>) -> Vec<Ste
     }
     steps.compact_sort_by_key(|step| (step.at.is_none(), step.at, step.tone == Tone::Bad));
     steps
+}
+
+/// The name of a node that has been forwarding the transaction for a while, although no leader has received it. Only
+/// leaders that report count, because the others may have it.
+pub(super) fn cut_off(nodes: &[NodeReport]) -> Option<&str> {
+    let mut holders = nodes.iter().filter(|report| !report.steps.is_empty());
+    let sender = holders.next()?;
+    if holders.next().is_some() {
+        return None;
+    }
+
+    let mut times = Vec::new();
+    for mark in sender.steps.iter().filter(|mark| mark.kind == MarkKind::Forwarded) {
+        if nodes.iter().any(|leader| Some(leader.node) == mark.peer) {
+            times.extend(mark.occurrences().map(|attempt| attempt.at));
+        }
+    }
+    let tried_ms = times.iter().max()? - times.iter().min()?;
+    (tried_ms >= CUT_OFF_MS).then_some(&sender.name)
 }
 
 fn occurrences(nodes: &[NodeReport], node: NodeId, kind: MarkKind, peer: NodeId) -> Vec<Occurrence> {

@@ -1,16 +1,15 @@
 //! Merges the nodes' reports about a transaction into one list of steps.
 
 use super::{
-    Fork, Names, Step, Tone, block_steps, forward_steps,
+    Fork, Names, Outcome, Step, Tone, block_steps, forward_steps,
     report::{BlockReport, Copies, Fate, MarkKind, NodeReport, executed_at, marks},
 };
 use crate::{
-    queries::{Answer, Facts as _, NodeId, Reply, queue::LeaderQueue, transaction::TransactionReport},
+    queries::{Answer, Facts as _, Reply, queue::LeaderQueue, transaction::TransactionReport},
     telemetry::Member,
 };
 use serde::Serialize;
-use serde_json::json;
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::collections::BTreeMap;
 use sundog_types::compact::CompactSort;
 
 /// How far a transaction has come. Greater is further.
@@ -18,7 +17,7 @@ use sundog_types::compact::CompactSort;
 #[serde(rename_all = "lowercase")]
 pub enum Status {
     Unknown,
-    /// Preflight refused it.
+    /// RPC refused it.
     Rejected,
     /// A node discarded it. A retry may still land it.
     Dropped,
@@ -40,7 +39,7 @@ pub struct Journey {
     /// The members that gave no report.
     pub silent: Vec<String>,
     #[serde(serialize_with = "super::report::serialize_paths")]
-    nodes: Vec<NodeReport>,
+    pub(super) nodes: Vec<NodeReport>,
 }
 
 impl Journey {
@@ -68,28 +67,19 @@ impl Journey {
         }
 
         let blocks = blocks(&nodes);
-        let candidates = blocks
-            .iter()
-            .map(|(block, _)| *block)
-            .filter(|block| block.fate != Fate::Abandoned);
-        let landed = candidates.max_by_key(|block| block.fate);
-        let is_purged = landed.is_none() && nodes.iter().any(|report| report.is_purged);
-        let mut steps = if is_purged {
-            Vec::new()
-        } else {
-            sections(&blocks, landed, &nodes, names)
+        let outcome = Outcome::of(&nodes);
+        let landed = match outcome {
+            Outcome::Landed(block) => Some(block),
+            _ => None,
+        };
+        let mut steps = match outcome {
+            Outcome::Purged => Vec::new(),
+            _ => sections(&blocks, landed, &nodes, names),
         };
         let start = steps.iter().filter_map(|step| step.at).min().unwrap_or_default();
         steps.iter_mut().for_each(|step| step.ms = step.at.map(|at| at - start));
 
-        let (status, summary) = match landed {
-            Some(block) => outcome(block),
-            None if is_purged => (
-                Status::Unknown,
-                "Its block has been purged, or undone by a network reset.".to_owned(),
-            ),
-            None => where_it_stopped(&nodes),
-        };
+        let (status, summary) = summarize(outcome, &nodes);
         let silent = members
             .iter()
             .filter(|member| nodes.iter().all(|report| report.node != member.id));
@@ -102,19 +92,6 @@ impl Journey {
             silent,
             nodes,
         }
-    }
-
-    /// The steps under their headings, as the dashboard reads them.
-    #[must_use]
-    pub fn for_dashboard(&self) -> Vec<Answer> {
-        let sections = self.steps.chunk_by(|one, next| one.heading() == next.heading());
-        let facts = sections
-            .map(|steps| json!({"heading": steps[0].heading(), "fork": steps[0].fork, "steps": steps}))
-            .collect();
-        vec![Answer {
-            node: NodeId::ALL,
-            facts,
-        }]
     }
 }
 
@@ -190,7 +167,35 @@ fn in_time_order(steps: Vec<Step>) -> impl Iterator<Item = Step> {
     timed.into_iter().map(|(_, step)| step)
 }
 
-fn outcome(block: &BlockReport) -> (Status, String) {
+fn summarize(outcome: Outcome<'_>, nodes: &[NodeReport]) -> (Status, String) {
+    match outcome {
+        Outcome::Landed(block) => summarize_block(block),
+        Outcome::Purged => (
+            Status::Unknown,
+            "Its block has been purged, or undone by a network reset.".to_owned(),
+        ),
+        Outcome::Dropped((name, mark)) | Outcome::RolledBack(_, Some((name, mark))) => {
+            (Status::Dropped, stopped(name, &mark.words))
+        }
+        // Without any step, no node is retrying it.
+        Outcome::RolledBack(block, None) if marks(nodes).next().is_none() => {
+            (Status::Dropped, format!("It was rolled back with slot {}.", block.slot))
+        }
+        Outcome::RolledBack(block, None) => (
+            Status::Pending,
+            format!("It was rolled back with slot {}, and has not landed again.", block.slot),
+        ),
+        Outcome::Rejected((name, rejection)) => (Status::Rejected, stopped(name, &rejection.words())),
+        Outcome::Pending => (Status::Pending, where_it_waits(nodes)),
+        Outcome::Unknown => (Status::Unknown, "No node has a record of it.".to_owned()),
+    }
+}
+
+fn stopped(name: &str, why: &str) -> String {
+    format!("It stopped at {name}, which {why}.")
+}
+
+fn summarize_block(block: &BlockReport) -> (Status, String) {
     let (status, state) = match block.fate {
         Fate::Finalized => (Status::Finalized, "finalized"),
         Fate::Confirmed => (Status::Confirmed, "confirmed"),
@@ -203,58 +208,30 @@ fn outcome(block: &BlockReport) -> (Status, String) {
     (status, summary)
 }
 
-fn where_it_stopped(nodes: &[NodeReport]) -> (Status, String) {
-    let stopped =
-        |status, report: &NodeReport, why: &str| (status, format!("It stopped at {}, which {why}.", report.name));
+/// Where a pending transaction is.
+pub(super) fn where_it_waits(nodes: &[NodeReport]) -> String {
     let newest = |kind| {
         marks(nodes)
             .filter(|(_, mark)| mark.kind == kind)
             .max_by_key(|(_, mark)| mark.at)
     };
 
-    // Among equally good reasons, the later ones come from retries.
-    let cause = marks(nodes).max_by_key(|(_, mark)| (mark.blame, Reverse(mark.at)));
-    let Some((first, cause)) = cause else {
-        if let Some(report) = nodes.iter().find(|report| report.rejection.is_some()) {
-            return stopped(Status::Rejected, report, "rejected it in preflight");
-        }
-        return match nodes.iter().flat_map(|report| &report.blocks).next() {
-            Some(block) => (Status::Dropped, format!("It was rolled back with slot {}.", block.slot)),
-            None => (Status::Unknown, "No node has a record of it.".to_owned()),
-        };
-    };
-    if cause.blame > 0 {
-        return stopped(Status::Dropped, first, &cause.words);
-    }
-
-    if let Some(slot) = nodes
-        .iter()
-        .flat_map(|report| &report.blocks)
-        .map(|block| block.slot)
-        .max()
-    {
-        (
-            Status::Pending,
-            format!("It was rolled back with slot {slot}, and has not landed again."),
-        )
-    } else if let Some((report, mark)) = newest(MarkKind::Executed) {
-        (
-            Status::Pending,
-            format!("{} {}, but that block is not complete.", report.name, mark.words),
-        )
+    if let Some((report, mark)) = newest(MarkKind::Executed) {
+        format!("{} {}, but that block is not complete.", report.name, mark.words)
     } else if let Some(why) = nodes.iter().find_map(|report| report.bundle.as_ref()?.why.as_ref()) {
-        (Status::Pending, format!("Its bundle has not landed yet: {why}."))
+        format!("Its bundle has not landed yet: {why}.")
+    } else if let Some(name) = forward_steps::cut_off(nodes) {
+        stopped(name, "cannot reach a leader: none of its forwards has arrived")
     } else if let Some((name, queue)) = next_queue(nodes) {
-        (Status::Pending, format!("It is queued at {name}, which {queue}."))
+        format!("It is queued at {name}, which {queue}.")
     } else if let Some((report, _)) = newest(MarkKind::Held) {
-        (
-            Status::Pending,
-            format!("It is queued at {}, which has not put it in a block.", report.name),
-        )
+        format!("It is queued at {}, which has not put it in a block.", report.name)
     } else if let Some((report, _)) = newest(MarkKind::Forwarded) {
-        stopped(Status::Pending, report, "forwarded it, but no leader has taken it")
+        stopped(&report.name, "forwarded it, but no leader has taken it")
     } else {
-        stopped(Status::Pending, first, "has not forwarded it to any leader")
+        let first = marks(nodes).min_by_key(|(_, mark)| mark.at);
+        let name = first.map_or("a node", |(report, _)| &report.name);
+        stopped(name, "has not forwarded it to any leader")
     }
 }
 

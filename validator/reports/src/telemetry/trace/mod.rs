@@ -9,6 +9,8 @@
 mod block_steps;
 mod forward_steps;
 mod journey;
+mod outcome;
+mod page;
 mod report;
 mod shred_steps;
 mod step;
@@ -18,5 +20,6 @@ mod vote_log;
 mod vote_steps;
 
 pub use journey::{Journey, Status};
+pub use outcome::Outcome;
 pub use step::{Fork, ForkOutcome, Mechanism, Names, Step, Tone, counted};
 pub use vote_log::{Record, VoteLog};

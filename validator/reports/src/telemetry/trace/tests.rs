@@ -150,3 +150,58 @@ fn a_queued_transaction_waits_for_the_reason_of_the_node_that_leads_first() {
         "{behind}"
     );
 }
+
+/// The kind and the summary of the outcome on a transaction's page.
+fn verdict(reports: &[Value]) -> String {
+    let outcome = &journey(reports).for_dashboard()[0].facts["outcome"];
+    let text = |name: &str| outcome[name].as_str().unwrap();
+    format!("{}: {}", text("kind"), text("summary"))
+}
+
+#[test]
+fn a_retry_that_landed_is_the_outcome_whatever_the_minority_says() {
+    let block = |slot, fate| json!({"blocks": [{"slot": slot, "fate": fate}]});
+    let reports = [block(60, "finalized"), json!({}), block(8, "abandoned")];
+    assert_eq!(verdict(&reports), "succeeded: It is in slot 60, which is finalized.");
+
+    let page = &journey(&reports).for_dashboard()[0].facts;
+    let own = [0, 1, 2].map(|node| page["nodes"][node]["outcome"]["kind"].clone());
+    assert_eq!(own, ["succeeded", "unknown", "rolled-back"]);
+}
+
+#[test]
+fn a_silent_node_may_have_a_transaction_that_the_others_do_not_know() {
+    assert!(verdict(&[json!({}), json!({})]).contains("but node-2 may have one"));
+    assert!(verdict(&[json!({}), json!({}), json!({})]).starts_with("unknown: No node has a record of it."));
+}
+
+#[test]
+fn a_node_whose_forwards_do_not_arrive_cannot_reach_a_leader() {
+    let sender = |retry_at: u64| {
+        let forward = json!({"at": 5, "kind": "forwarded", "peer": member(1).id, "repeats": [{"at": retry_at}]});
+        json!({"steps": [forward]})
+    };
+    assert_eq!(
+        verdict(&[sender(2_005), json!({})]),
+        "stuck: It stopped at node-0, which cannot reach a leader: none of its forwards has arrived."
+    );
+
+    let received = json!({"steps": [{"at": 9, "kind": "received", "peer": member(0).id}]});
+    let just_sent = vec![sender(400), json!({})];
+    let leader_is_silent = vec![sender(2_005)];
+    for reports in [just_sent, leader_is_silent, vec![sender(2_005), received]] {
+        assert!(verdict(&reports).starts_with("pending"), "{reports:?}");
+    }
+}
+
+#[test]
+fn a_rejection_is_the_outcome_unless_a_later_step_or_a_better_reason_outweighs_it() {
+    let rejected = |is_expiry| json!({"rejection": {"at": 5, "why": "no table", "is_expiry": is_expiry}});
+    let step = |at, blame| json!({"steps": [{"at": at, "blame": blame, "words": "found no funds"}]});
+    assert_eq!(
+        verdict(&[rejected(false), step(1, 3)]),
+        "rejected: node-0 rejected it (no table), so it was not forwarded and paid no fee."
+    );
+    assert!(verdict(&[rejected(false), step(9, 0)]).starts_with("pending"));
+    assert!(verdict(&[rejected(true), step(1, 3)]).starts_with("dropped"));
+}

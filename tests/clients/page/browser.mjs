@@ -1,6 +1,8 @@
 // The system's Chromium, or the browser that CHROMIUM names, and what every test does with a page.
 
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import axe from 'axe-core';
 import { chromium } from 'playwright-core';
 import { FINALIZED_MS, until } from '../cluster.mjs';
@@ -13,11 +15,21 @@ export const launch = () => chromium.launch({ executablePath: process.env.CHROMI
 export const button = (page, name) => page.getByRole('button', { name, exact: true });
 export const holds = (what, check) => until(what, FINALIZED_MS, async () => (await check()) || undefined);
 export const noErrors = () => assert.deepEqual(errors.splice(0), []);
+/** The same for a test that stops the server, whose failed requests the browser logs. */
+export const onlyNetworkErrors = () => assert.deepEqual(errors.splice(0).filter((text) => !text.includes('net::ERR_')), []);
 export const nextFrame = (page) => page.evaluate(() => new Promise(requestAnimationFrame));
 export const showsOn = (page, text) => page.getByText(text).filter({ visible: true }).last().waitFor();
 export const rowsOn = (page, name) => page.getByRole('table', { name }).locator('tbody tr')
   .evaluateAll((all) => all.map((row) => [...row.cells].map((cell) => cell.textContent)));
 export const eventsOn = async (page) => (await page.getByRole('region', { name: 'Events' }).getByRole('listitem').allTextContents()).join('\n');
+
+export const sundogIn = async ({ directory }, ...words) =>
+  (await promisify(execFile)(process.env.SUNDOG_PROGRAM, [...words.map(String), '--dir', directory])).stdout.trim();
+
+/** Waits until `read` returns what is expected, and shows the difference if it never does. */
+export async function becomes(read, expected) {
+  await holds('the expected value', async () => assert.deepEqual(await read(), expected) ?? true);
+}
 
 /** Presses the button that sends a transfer, and returns its signature. */
 export async function sendTransferOn(page) {
@@ -30,7 +42,8 @@ export async function sendTransferOn(page) {
 
 /** Opens a dashboard. `noErrors` fails if it logs or throws one. */
 export async function openIn(browser, url) {
-  const page = await browser.newPage({ viewport: WIDE });
+  const page = await browser.newPage();
+  await page.setViewportSize(WIDE);
   page.setDefaultTimeout(FINALIZED_MS);
   page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
   page.on('pageerror', (error) => errors.push(error.stack));
@@ -70,5 +83,8 @@ export async function inspect(page, pathOf) {
     const wrapped = await page.locator('.badge:not(.fault)').evaluateAll((all) =>
       all.filter((badge) => badge.offsetHeight > 1.8 * parseFloat(getComputedStyle(badge).lineHeight)).map((badge) => badge.textContent));
     assert.deepEqual(wrapped, [], `badges wrap at ${width} pixels`);
+    const small = await page.locator('button, select, input[type=text]').evaluateAll((all) =>
+      all.filter((control) => control.offsetHeight < 44).map((control) => control.outerHTML));
+    if (width === 390) assert.deepEqual(small, [], 'too small for a finger');
   }
 }

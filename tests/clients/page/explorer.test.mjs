@@ -9,7 +9,7 @@ import { after, afterEach, before, beforeEach, describe, test } from 'node:test'
 import { promisify } from 'node:util';
 import { Connection, Keypair } from '@solana/web3.js';
 import { Localnet } from '../../../clients/npm/index.js';
-import { WIDE, button, holds, inspect, launch, noErrors, openIn, rowsOn, searchOn, showsOn } from './browser.mjs';
+import { WIDE, becomes, button, holds, inspect, launch, noErrors, openIn, rowsOn, searchOn, showsOn } from './browser.mjs';
 import { MARKUP, MARKUP_MEMO, MEMO, betweenTurns, fundedOn, signedFor, tokenSetup, transfer } from './wallet.mjs';
 import { AMOUNT, IDL, NOTE, SAFE, WITHDRAW, writeWorkspace } from './workspace.mjs';
 
@@ -36,11 +36,6 @@ const hasNoMarkup = async () => assert.equal(await page.locator('#markup').count
 const facts = (within) => within.locator('.facts > div, .stats > div')
   .evaluateAll((all) => Object.fromEntries(all.map((fact) => [...fact.children].map((part) => part.textContent))));
 const overview = () => facts(page.getByRole('region', { name: 'Overview' }));
-
-/** Waits until `read` returns what is expected, and shows the difference if it never does. */
-async function becomes(read, expected) {
-  await holds('the expected value', async () => assert.deepEqual(await read(), expected) ?? true);
-}
 
 /** For each node, whether its cell at a commitment is marked as different. */
 async function marks(commitment) {
@@ -306,7 +301,7 @@ describe('the explorer of a fork with cheatcodes and without faults', () => {
 
   test('offers to kill a node, but not to partition it', async () => {
     await button(page, 'Faults').click();
-    await shows('need a localnet that was started with `--faults`');
+    await shows('need a localnet that was started with --faults');
     assert.deepEqual([await button(page, 'Partition node-0').isDisabled(), await button(page, 'Kill node-0').isDisabled()], [true, false]);
   });
 });

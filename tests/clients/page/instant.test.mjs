@@ -91,6 +91,15 @@ test('after time travel, every view has the slot numbers of RPC', async () => {
   await holds('a vote', async () => isCurrent(String(await rowsOn(page, 'Messages received')).match(/vote for slot (\d+)/)?.[1]));
 });
 
+test('the header has the slot of RPC while the clock is paused', async () => {
+  await localnet.pauseClock();
+  const slot = await call('getSlot', { commitment: 'processed' });
+  await holds('the pause', async () => (await page.locator('#slot').textContent()) === `${slot} clock paused`);
+  await photograph('paused-clock');
+  await localnet.resumeClock();
+  await page.getByText('clock paused').waitFor({ state: 'detached' });
+});
+
 test('a requested feature gate is pending, and active after time travel', async () => {
   const gate = 'set_lamports_per_byte_to_696';
   const isListedAs = (state) => holds(state, async () => (await rowsOn(page, 'Since genesis')).some((row) => row[0] === gate && row[1] === state));

@@ -185,6 +185,10 @@ test('a recording of ten nodes has all of them in its gossip graph, and its newe
   assert.equal(await button(replay, 'Send a transfer').count(), 0);
   await photograph(replay, 'gossip-ten');
 
+  await button(replay, 'Faults').click();
+  await replay.getByRole('combobox', { name: 'To', exact: true }).selectOption({ label: 'node-9' });
+  await showsOn(replay, 'The link from node-0 to node-9');
+
   await button(replay, 'PoH').click();
   await showsOn(replay, 'Alpenglow keeps time with timeouts');
   await button(replay, 'Gulf Stream').click();

@@ -1,6 +1,6 @@
 //! The bundles that wait for our blocks, ranked by tip per compute unit (protocol/gulfstream.md#auction).
 
-use super::wire::{Bid, Body, Bundle, Message, OfferId, Rejection};
+use super::wire::{Bid, Body, Bundle, Cause, Message, OfferId, Rejection};
 use crate::{DropReason, Effect, VerifiedTransaction, price::compute_budget_of};
 use std::collections::{BTreeMap, VecDeque};
 use std::{cmp::Reverse, time::Duration};
@@ -134,7 +134,14 @@ impl Auction {
             .filter_map(|account| self.winners.get(account))
             .find(|(recorded_at, _)| recorded_at.reached(candidate.closes_at))
             .map(|(_, bid)| *bid);
-        self.send_rejection(candidate.origin, Rejection { reason, winner });
+        let cause = winner.map_or(Cause::Failed, Cause::Outbid);
+        self.send_rejection(candidate.origin, Rejection { reason, cause });
+    }
+
+    /// Drops a bundle whose blockhash is not on our fork. Its sender decides whether to try the next leader.
+    pub fn reject_for_blockhash(&mut self, candidate: &Candidate, reason: String) {
+        let cause = Cause::UnknownBlockhash;
+        self.send_rejection(candidate.origin, Rejection { reason, cause });
     }
 
     pub(super) fn on_offer(&mut self, now: Now, origin: Origin, bundle: Bundle) -> Result<(), DropReason> {
@@ -183,7 +190,13 @@ impl Auction {
                 Err(why) => why.words(),
             };
             let reason = format!("transaction {} is invalid: {problem}", transactions.len() + 1);
-            self.send_rejection(origin, Rejection { reason, winner: None });
+            self.send_rejection(
+                origin,
+                Rejection {
+                    reason,
+                    cause: Cause::Failed,
+                },
+            );
             return;
         }
 

@@ -18,7 +18,7 @@ mod wire;
 
 pub use auction::{Auction, Candidate};
 pub use offers::{PENDING_MAX, STATUSES_MAX, Status, Statuses};
-pub use wire::{Bid, MESSAGE_BYTES_MAX, Message, Rejection, Submission, TRANSACTIONS_MAX, is_message};
+pub use wire::{Bid, Cause, MESSAGE_BYTES_MAX, Message, Rejection, Submission, TRANSACTIONS_MAX, is_message};
 
 use crate::{DropReason, Effect, leaders::UpcomingLeaders};
 use offers::Offers;

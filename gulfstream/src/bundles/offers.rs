@@ -5,7 +5,7 @@
 //!
 //! An *offer* is one such attempt. A *ticket* is the number under which RPC reports a bundle's status.
 
-use super::wire::{Body, Bundle, Message, OfferId, Rejection};
+use super::wire::{Body, Bundle, Cause, Message, OfferId, Rejection};
 use crate::leaders::UpcomingLeaders;
 use std::collections::{BTreeMap, BTreeSet};
 use std::{sync::Arc, time::Duration};
@@ -163,6 +163,11 @@ impl Offers {
         };
         // Ignore the rejection of an earlier offer, because the latest offer's leader could still land the bundle.
         if pending.offered != Some((leader, id.last_slot)) {
+            return;
+        }
+
+        // Our own fork has the blockhash, so that leader may be on a fork that will lose. The next leader gets an offer.
+        if rejection.cause == Cause::UnknownBlockhash && pending.last_valid_block_height.is_some() {
             return;
         }
 

@@ -7,7 +7,7 @@ use super::*;
 use crate::samples::{self, Sample};
 use crate::{Gulfstream, GulfstreamConfig, Input, Source, samples::check, signature_of};
 use bytes::Bytes;
-use proptest::{collection::vec, option, prelude::*};
+use proptest::{collection::vec, prelude::*};
 use std::time::Duration;
 use sundog_types::Machine as _;
 use sundog_types::peer::{Addresses, Version};
@@ -160,7 +160,7 @@ fn rejection(last_slot: u64, reason: &str) -> Message {
         id: id(7, last_slot),
         body: Body::Rejected(Rejection {
             reason: reason.to_owned(),
-            winner: None,
+            cause: Cause::Failed,
         }),
     }
 }
@@ -359,10 +359,15 @@ fn a_full_auction_history_evicts_the_oldest_offer_and_winner() {
         auction.reject(&candidate, String::new(), &[account(0)]);
         auction.note_winner(now.after(AUCTION_DURATION), &candidate, &[account(ticket)]);
     }
-    let outbid = auction
-        .outbox
-        .iter()
-        .filter(|(_, sent)| matches!(sent.body, Body::Rejected(Rejection { winner: Some(_), .. })));
+    let outbid = auction.outbox.iter().filter(|(_, sent)| {
+        matches!(
+            sent.body,
+            Body::Rejected(Rejection {
+                cause: Cause::Outbid(_),
+                ..
+            })
+        )
+    });
     assert_eq!(outbid.count(), REMEMBERED_MAX, "all but the first and the last");
 }
 
@@ -395,14 +400,39 @@ fn the_wire_form_is_as_specified_and_has_limits() {
     );
 }
 
+#[test]
+fn a_leader_that_lacks_the_blockhash_ends_a_bundle_only_if_our_fork_lacks_it_too() {
+    let lacks_blockhash = Message {
+        id: id(7, 3),
+        body: Body::Rejected(Rejection {
+            reason: String::new(),
+            cause: Cause::UnknownBlockhash,
+        }),
+    };
+
+    let mut node = TestNode::new(&[SUNDOG, AGAVE, SUNDOG]);
+    node.submit(Some(150));
+    node.receive(SUNDOG, &lacks_blockhash);
+    assert_eq!(node.tip(4), [(SUNDOG, offer(11))]);
+
+    let mut node = TestNode::new(&[SUNDOG, AGAVE, SUNDOG]);
+    node.submit(None);
+    node.receive(SUNDOG, &lacks_blockhash);
+    assert!(matches!(node.status(), Status::Rejected { .. }));
+}
+
 fn messages() -> impl Strategy<Value = Message> {
     let packets = vec(vec(any::<u8>(), 0..40).prop_map(Bytes::from), 1..=TRANSACTIONS_MAX);
     let offers =
         (any::<u64>(), packets).prop_map(|(tip_lamports, packets)| Body::Offer(Bundle { tip_lamports, packets }));
     let bids = any::<(u64, u64)>().prop_map(|(tip_lamports, units)| Bid { tip_lamports, units });
     let reasons = vec(any::<char>(), 0..40).prop_map(|chars| chars.into_iter().collect::<String>());
-    let rejections =
-        (reasons, option::of(bids)).prop_map(|(reason, winner)| Body::Rejected(Rejection { reason, winner }));
+    let causes = prop_oneof![
+        Just(Cause::Failed),
+        Just(Cause::UnknownBlockhash),
+        bids.prop_map(Cause::Outbid)
+    ];
+    let rejections = (reasons, causes).prop_map(|(reason, cause)| Body::Rejected(Rejection { reason, cause }));
     (any::<(u64, u64)>(), prop_oneof![offers, rejections]).prop_map(|((ticket, slot), body)| Message {
         id: id(ticket, slot),
         body,

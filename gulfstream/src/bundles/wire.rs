@@ -8,10 +8,11 @@ use sundog_types::transaction::{V1_BYTES_MAX, size_limit};
 /// No transaction starts like this: the first byte would be version 127.
 const MAGIC: &[u8; 7] = b"\xffbundle";
 
-// The message kinds. `FAILED` and `OUTBID` are both rejections, and the second carries the winner's bid.
+// The message kinds. All but the first are rejections, one for each `Cause`.
 const OFFER: u8 = 0;
 const FAILED: u8 = 1;
 const OUTBID: u8 = 2;
+const UNKNOWN_BLOCKHASH: u8 = 3;
 
 /// The most transactions in a bundle, as on Jito.
 pub const TRANSACTIONS_MAX: usize = 5;
@@ -50,8 +51,18 @@ pub struct Bid {
 pub struct Rejection {
     /// What went wrong, for the bundle's sender.
     pub reason: String,
-    /// The bid of a bundle that ranked higher, and wrote an account of the transaction that failed.
-    pub winner: Option<Bid>,
+    pub cause: Cause,
+}
+
+/// The kind of a rejection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// A transaction failed or is invalid.
+    Failed,
+    /// A bundle with this bid ranked higher, and wrote an account of the transaction that failed.
+    Outbid(Bid),
+    /// The leader's fork does not have a transaction's blockhash.
+    UnknownBlockhash,
 }
 
 /// A bundle that RPC accepted.
@@ -135,11 +146,15 @@ impl Message {
                     put_field(&mut bytes, packet);
                 }
             }
-            Body::Rejected(Rejection { reason, winner }) => {
-                bytes.put_u8(if winner.is_some() { OUTBID } else { FAILED });
-                if let Some(winner) = winner {
-                    bytes.put_u64_le(winner.tip_lamports);
-                    bytes.put_u64_le(winner.units);
+            Body::Rejected(Rejection { reason, cause }) => {
+                match cause {
+                    Cause::Failed => bytes.put_u8(FAILED),
+                    Cause::UnknownBlockhash => bytes.put_u8(UNKNOWN_BLOCKHASH),
+                    Cause::Outbid(winner) => {
+                        bytes.put_u8(OUTBID);
+                        bytes.put_u64_le(winner.tip_lamports);
+                        bytes.put_u64_le(winner.units);
+                    }
                 }
                 // The receiver requires valid UTF-8, so never cut a character in two.
                 let end = reason.floor_char_boundary(REASON_BYTES_MAX);
@@ -165,13 +180,14 @@ impl Message {
         };
         let body = match rest.try_get_u8().map_err(truncated)? {
             OFFER => take_offer(&mut rest)?,
-            FAILED => take_rejection(&mut rest, None)?,
+            FAILED => take_rejection(&mut rest, Cause::Failed)?,
+            UNKNOWN_BLOCKHASH => take_rejection(&mut rest, Cause::UnknownBlockhash)?,
             OUTBID => {
                 let winner = Bid {
                     tip_lamports: take_u64(&mut rest)?,
                     units: take_u64(&mut rest)?,
                 };
-                take_rejection(&mut rest, Some(winner))?
+                take_rejection(&mut rest, Cause::Outbid(winner))?
             }
             _ => return Err(DropReason::Malformed),
         };
@@ -211,13 +227,13 @@ fn check_size(packet: &[u8]) -> Result<(), DropReason> {
     Ok(())
 }
 
-fn take_rejection(rest: &mut Bytes, winner: Option<Bid>) -> Result<Body, DropReason> {
+fn take_rejection(rest: &mut Bytes, cause: Cause) -> Result<Body, DropReason> {
     let reason = take_field(rest)?;
     if reason.len() > REASON_BYTES_MAX {
         return Err(DropReason::TooLarge);
     }
     let reason = String::from_utf8(reason.to_vec()).map_err(|_| DropReason::Malformed)?;
-    Ok(Body::Rejected(Rejection { reason, winner }))
+    Ok(Body::Rejected(Rejection { reason, cause }))
 }
 
 fn put_field(bytes: &mut Vec<u8>, field: &[u8]) {

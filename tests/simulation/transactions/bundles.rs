@@ -9,7 +9,7 @@ use solana_signer::Signer as _;
 use solana_system_interface::instruction::{allocate_with_seed, transfer};
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
-use sundog_gulfstream::bundles::Status;
+use sundog_gulfstream::bundles::{Bid, Cause, Status};
 use sundog_node::View;
 use sundog_runtime::bank::bundle::TIP_ACCOUNTS;
 use sundog_sim::{Setup, World, WorldConfig};
@@ -203,10 +203,11 @@ fn the_highest_real_tip_per_compute_unit_wins_a_conflict() {
             let Status::Rejected { rejection, .. } = outcome(&mut world, 2, *loser) else {
                 panic!("two landed")
             };
-            assert_eq!(
-                rejection.winner.map(|bid| (bid.tip_lamports, bid.units)),
-                Some((2 * TIP, 10_000))
-            );
+            let winner = Bid {
+                tip_lamports: 2 * TIP,
+                units: 10_000,
+            };
+            assert_eq!(rejection.cause, Cause::Outbid(winner));
         }
         assert_safe(&world);
     }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::{Duration, Instant};
 use sundog_cheats::Timeline;
-use sundog_gulfstream::bundles::{PENDING_MAX, STATUSES_MAX, Status, Statuses, Submission};
+use sundog_gulfstream::bundles::{Cause, PENDING_MAX, STATUSES_MAX, Status, Statuses, Submission};
 use sundog_net::traffic::Refused;
 use sundog_node::Input;
 use sundog_os::clock::unix_ms;
@@ -147,8 +147,8 @@ fn progress(receipt: &Receipt, status: Option<&Status>, timeline: &Timeline) -> 
             "it is waiting for the Sundog leader {leader}, which can include it until slot {}",
             timeline.rpc_slot(*last_slot)
         )),
-        Some(Status::Rejected { rejection, .. }) => Progress::Failed(match rejection.winner {
-            Some(winner) if receipt.was_viable => format!(
+        Some(Status::Rejected { rejection, .. }) => Progress::Failed(match rejection.cause {
+            Cause::Outbid(winner) if receipt.was_viable => format!(
                 "it lost the auction to a bundle that tipped {} lamports for {} compute units; after that one, {}",
                 winner.tip_lamports, winner.units, rejection.reason
             ),

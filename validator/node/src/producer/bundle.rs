@@ -83,7 +83,16 @@ fn report(candidate: &Candidate, batch: &ExecutedBatch, failure: &Failure, aucti
         failure.index + 1,
         rpc_slot(bank)
     );
-    auction.reject(candidate, reason, &failure.accounts);
+
+    let blockhash = candidate.transactions[failure.index]
+        .transaction()
+        .message
+        .recent_blockhash();
+    if failure.error == TransactionError::BlockhashNotFound && bank.last_valid_block_height(blockhash).is_none() {
+        auction.reject_for_blockhash(candidate, reason);
+    } else {
+        auction.reject(candidate, reason, &failure.accounts);
+    }
 }
 
 /// The bank's slot as RPC clients see it, because the reason for a rejection goes to the app that sent the bundle.

@@ -252,3 +252,16 @@ fn a_paused_cluster_misses_its_slots_and_a_stalled_one_does_not() {
     assert_eq!(skipped(World::stall), 0);
     assert!(skipped(World::pause) >= 32);
 }
+
+/// A leader on a minority fork is offered a bundle with a confirmed blockhash that its own fork lacks.
+#[test]
+fn a_bundle_outlives_a_leader_that_lacks_its_blockhash() {
+    passes(&Plan::draw(81_335));
+}
+
+/// The only other honest validator has changed its identity in blocks that every peer has purged.
+#[test]
+fn a_stranded_validator_rejoins_although_it_knows_none_of_the_voters() {
+    sundog_shell::log_to_stderr("off");
+    assert_eq!(stress::run(&stress::draw_all_faults(66_080, true)).violations, []);
+}

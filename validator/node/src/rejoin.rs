@@ -4,7 +4,7 @@
 //! A node that rejoins keeps its tower file, and so its lockouts. Only its ledger is replaced, and only by a state that
 //! descends from its root.
 
-use crate::{boot_error::BootError, view::View};
+use crate::boot_error::BootError;
 use std::sync::Arc;
 use sundog_ledger::{Ledger, Restarts, put_header, put_led, put_restarts, set_root};
 use sundog_runtime::{Bank, RootedAccounts, snapshot::Imported};
@@ -37,13 +37,6 @@ pub enum DescentError {
     /// The state descends from another block in the root's slot.
     #[error("the state is on another fork: it has a different bank hash for this node's root, slot {0}")]
     OtherBankHash(Slot),
-}
-
-/// Whether only a fetched state can bring this node back. Any peer can claim to have purged blocks, so a staked validator
-/// must have voted or led beyond them too.
-#[must_use]
-pub fn is_needed(view: &View) -> bool {
-    view.stranded.is_some_and(|lowest| view.highest_seen >= lowest)
 }
 
 /// The root bank of the ledger in `store`, with the bank hash that its hard forks give it.

@@ -11,7 +11,7 @@ use crate::{
     ports::{self, Event},
     replay::bank_forks::{BankForks, SLOTS_MAX},
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
 use sundog_turbine::{
     Turbine,
@@ -27,6 +27,8 @@ use sundog_types::{
 /// A node keeps up if its tip is at most this far behind the slot that more than a third of the stake voted for. That
 /// is the gap of 64 slots at which bulk sync begins, plus another 64 by which a root lags behind the votes.
 const KEEPS_UP_SLOTS: u64 = 128;
+/// How long a stranded node waits for its root to move, if no staked validator bears out its peers.
+const STALLED_SLOTS: u32 = 32;
 
 /// How many refusals are logged: a peer can cause many, since a refused link costs it little. The metrics count them all.
 const REFUSAL_LOG_RATE: Rate = Rate::new(1, 1);
@@ -96,6 +98,8 @@ pub(crate) struct CatchUp {
     pub(crate) progress: Option<Progress>,
     /// The lowest slot that any peer has, while this node needs an older one.
     pub(crate) stranded: Option<Slot>,
+    /// When the peers last said so, and our root then.
+    stranded_at: (Now, Slot),
     /// Limits the log lines about peers that we refuse.
     refused: RefusalLog,
     /// Limits the log lines about peers that refuse us.
@@ -112,6 +116,7 @@ impl CatchUp {
             last_chain: ChainState::default(),
             progress: None,
             stranded: None,
+            stranded_at: (Now::default(), root),
             refused: RefusalLog::default(),
             refused_by: RefusalLog::default(),
         }
@@ -161,6 +166,7 @@ impl CatchUp {
             }
             E::Stranded { lowest, applied } => {
                 self.stranded = Some(lowest);
+                self.stranded_at = (view.now, view.forks.root());
                 out.event(Event::Stranded { lowest, applied });
             }
             E::Refused { peer, address, why } => {
@@ -179,6 +185,18 @@ impl CatchUp {
                 }
             }
         }
+    }
+
+    /// Whether only a fetched state can bring this node back.
+    ///
+    /// Any peer can claim to have purged blocks, so we believe it at once only if a staked validator has voted or led
+    /// beyond them. We may be unable to tell, because the validators can have changed their identities in the blocks that
+    /// we lack. So we also believe it if our root then stands still. The fetched state is verified either way.
+    pub(crate) fn needs_state(&self, now: Now, root: Slot, highest_seen: Slot, slot_time: Duration) -> bool {
+        let Some(lowest) = self.stranded else { return false };
+        let (since, root_then) = self.stranded_at;
+        let is_stalled = root == root_then && now.since(since) >= STALLED_SLOTS * slot_time;
+        highest_seen >= lowest || is_stalled
     }
 
     /// If bulk sync fetched this block and it is frozen, the node has caught up to there.

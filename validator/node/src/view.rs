@@ -110,6 +110,8 @@ pub struct View {
     pub catching_up: Option<sundog_turbine::sync::Progress>,
     /// The lowest slot that any peer has, while this node needs an older one.
     pub stranded: Option<Slot>,
+    /// Whether it is stranded, and sure enough of that to [rejoin](crate::rejoin).
+    pub needs_state: bool,
     pub counters: Arc<Counters>,
     pub turbine: Arc<sundog_turbine::Metrics>,
     pub sync: Arc<sundog_turbine::sync::Metrics>,

@@ -86,7 +86,7 @@ impl Rejoins {
 
 pub(super) fn is_stranded(world: &World, index: usize) -> bool {
     let host = &world.hosts[index];
-    host.is_up() && host.observed.view.as_deref().is_some_and(rejoin::is_needed)
+    host.is_up() && host.observed.view.as_deref().is_some_and(|view| view.needs_state)
 }
 
 /// As in a validator, no snapshot is taken while an epoch's rewards are being paid.

@@ -60,10 +60,16 @@ impl Node {
             distance_slots: self.config.health_distance_slots,
             slot_time: self.clock.slot_time(),
             is_replaying_ledger: self.ledger_replay.is_running(),
-            is_stranded: self.sync.stranded.is_some_and(|lowest| self.highest_seen() >= lowest),
+            is_stranded: self.needs_state(),
             awaits_supermajority: self.cluster.wait.is_some(),
         };
         self.publisher.readiness.observe(self.now, observation);
+    }
+
+    fn needs_state(&self) -> bool {
+        let root = self.bank_forks().root();
+        self.sync
+            .needs_state(self.now, root, self.highest_seen(), self.clock.slot_time())
     }
 
     fn cluster_slot(&self) -> ClusterSlot {
@@ -128,6 +134,7 @@ impl Node {
             leaderless: self.cluster.leaderless,
             catching_up: self.sync.progress,
             stranded: self.sync.stranded,
+            needs_state: self.needs_state(),
             counters: Arc::new(self.counters.clone()),
             turbine: Arc::new(self.turbine.metrics()),
             sync: Arc::new(self.sync.machine.metrics().clone()),

@@ -3,7 +3,7 @@
 use super::options::{Options, WhenStranded};
 use std::{cmp::Reverse, fs::File, future::pending, net::SocketAddr, time::Duration};
 use sundog_backend::handles::shell::Shell;
-use sundog_node::{View, rejoin};
+use sundog_node::View;
 use sundog_startup::config::Settings;
 use sundog_types::{Pubkey, compact::CompactSort};
 use tokio::time::{Instant, sleep};
@@ -23,7 +23,7 @@ pub(super) async fn wait(settings: &Settings, options: &Options, shell: &Shell, 
     loop {
         sleep(POLL_EVERY).await;
         let Some(view) = shell.view.load_full() else { continue };
-        if !rejoin::is_needed(&view) {
+        if !view.needs_state {
             continue;
         }
 

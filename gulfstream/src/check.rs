@@ -40,6 +40,10 @@ pub struct VerifiedTransaction {
     pub(crate) held_since: Option<Now>,
     /// Whether we have forwarded it, or it was forwarded to us.
     pub(crate) forwarded: bool,
+    /// Whether the tracer records its steps.
+    pub(crate) is_traced: bool,
+    /// How many of our blocks had no room for it.
+    pub(crate) times_outbid: u32,
 }
 
 impl VerifiedTransaction {
@@ -65,6 +69,19 @@ impl VerifiedTransaction {
     #[must_use]
     pub fn signature(&self) -> Signature {
         self.transaction.signatures.first().copied().unwrap_or_default()
+    }
+
+    /// The signature under which the tracer records its steps. `None` if it is not traced.
+    #[must_use]
+    pub fn traced_signature(&self) -> Option<Signature> {
+        if self.is_traced { Some(self.signature()) } else { None }
+    }
+
+    /// Counts a block that had no room for it, and returns whether to trace that. Only the first, second, fourth and so
+    /// on are traced, because thousands of transactions may lose in every block.
+    pub const fn count_outbid(&mut self) -> bool {
+        self.times_outbid = self.times_outbid.saturating_add(1);
+        self.is_traced && self.times_outbid.is_power_of_two()
     }
 
     /// The account that pays its fee.
@@ -181,6 +198,8 @@ fn verified(packet: &Bytes, decoded: DecodedTransaction) -> VerifiedTransaction 
         transaction: Arc::new(decoded.transaction),
         held_since: None,
         forwarded: false,
+        is_traced: true,
+        times_outbid: 0,
     }
 }
 

@@ -88,15 +88,16 @@ impl TransactionContainer {
         self.ranked.get(rank).is_some_and(|held| held.packet() == packet)
     }
 
-    /// Stores a transaction that arrived at `since`. Returns the cheapest one, if that was evicted for it.
+    /// Stores a transaction that arrived at `since`. If the buffer is full, returns the cheapest transaction, which may
+    /// be this one.
     ///
     /// # Errors
-    /// If it is already held, or the buffer is full of transactions that pay at least as much.
+    /// If it is already held.
     pub(crate) fn insert(
         &mut self,
         since: Now,
         mut transaction: VerifiedTransaction,
-    ) -> Result<Option<Signature>, DropReason> {
+    ) -> Result<Option<VerifiedTransaction>, DropReason> {
         let signature = transaction.signature();
         if self.by_signature.contains_key(&signature) {
             return Err(DropReason::Duplicate);
@@ -118,11 +119,12 @@ impl TransactionContainer {
             return Ok(None);
         };
         self.unindex(cheapest, &evicted);
-        if cheapest == rank {
-            Err(DropReason::Outbid)
-        } else {
-            Ok(Some(evicted.signature()))
-        }
+        Ok(Some(evicted))
+    }
+
+    /// The priority of the cheapest transaction.
+    pub(crate) fn lowest_priority(&self) -> Option<u64> {
+        self.ranked.keys().next().map(|rank| rank.priority)
     }
 
     /// Takes the next transaction if it fits in `bytes_max`, alternating between the best and the oldest overdue.
@@ -184,15 +186,19 @@ impl TransactionContainer {
     }
 
     /// Removes the transactions that were held for too long, and returns them.
-    pub(crate) fn expire(&mut self, now: Now) -> Vec<Signature> {
+    pub(crate) fn expire(&mut self, now: Now) -> Vec<VerifiedTransaction> {
         let mut expired = Vec::new();
         while self.next_expiry().is_some_and(|expiry| now.reached(expiry)) {
             let (_, rank) = *self.by_age.first().expect("one expires");
-            if let Some(transaction) = self.remove_rank(rank) {
-                expired.push(transaction.signature());
-            }
+            expired.extend(self.remove_rank(rank));
         }
         expired
+    }
+
+    /// Removes all transactions, and returns them.
+    pub(crate) fn clear(&mut self) -> Vec<VerifiedTransaction> {
+        let ranks: Vec<Rank> = self.ranked.keys().copied().collect();
+        ranks.into_iter().filter_map(|rank| self.remove_rank(rank)).collect()
     }
 
     /// When the oldest transaction arrived.
@@ -271,11 +277,15 @@ mod tests {
         let newcomer = |price| samples::unsigned(u64::MAX - price, price);
         assert_eq!(
             buffer.insert(T0, newcomer(1_000)),
-            Err(DropReason::Outbid),
+            Ok(Some(held(newcomer(1_000)))),
             "as cheap, but later"
         );
-        assert_eq!(buffer.insert(T0, newcomer(0)), Err(DropReason::Outbid));
-        assert!(matches!(buffer.insert(T0, newcomer(2_000)), Ok(Some(_))));
+        assert_eq!(buffer.insert(T0, newcomer(0)), Ok(Some(held(newcomer(0)))));
+        let newest_of_the_cheapest = samples::unsigned(BUFFER_MAX as u64 - 1, 1_000);
+        assert_eq!(
+            buffer.insert(T0, newcomer(2_000)),
+            Ok(Some(held(newest_of_the_cheapest)))
+        );
         assert_eq!(buffer.insert(T0, newcomer(2_000)), Err(DropReason::Duplicate));
         assert_eq!(buffer.len(), BUFFER_MAX);
         assert!(buffer.contains(newcomer(2_000).packet()));

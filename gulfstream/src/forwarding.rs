@@ -3,7 +3,7 @@
 //! It owns the leaders' addresses, the outgoing batches and the relay budget. Without that budget, any client could use
 //! our staked connections to flood a leader.
 
-use crate::{CHECK_BATCH_MAX, DropReason, Effect, leaders::UpcomingLeaders};
+use crate::{CHECK_BATCH_MAX, DropReason, Effect, Port};
 use bytes::Bytes;
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use sundog_types::compact::CompactCollect;
@@ -16,15 +16,6 @@ pub(crate) struct Forwarding {
     budget: Budget,
     /// Filled while one input is handled, and flushed at its end.
     outbox: BTreeMap<(Pubkey, Port), (SocketAddr, Vec<Bytes>)>,
-}
-
-/// One of a leader's QUIC ports.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Port {
-    /// For transactions from our RPC, which we send like any other client.
-    Tpu,
-    /// For relayed transactions. The leader will not forward them again, so they cannot loop.
-    TpuForwards,
 }
 
 impl Forwarding {
@@ -46,7 +37,12 @@ impl Forwarding {
     }
 
     /// Forwards a packet within the budget. It is charged once, however many leaders get it.
-    pub(crate) fn relay(&mut self, now: Now, leaders: &UpcomingLeaders, packet: &Bytes) -> Result<(), DropReason> {
+    pub(crate) fn relay(
+        &mut self,
+        now: Now,
+        leaders: impl IntoIterator<Item = Pubkey>,
+        packet: &Bytes,
+    ) -> Result<(), DropReason> {
         self.budget.refill(now);
         if self.budget.remaining == 0 {
             return Err(DropReason::RelayBudget);
@@ -57,10 +53,15 @@ impl Forwarding {
         Ok(())
     }
 
-    /// Queues a packet for each upcoming leader whose address we know. Fails if there is none.
-    pub(crate) fn send(&mut self, leaders: &UpcomingLeaders, port: Port, packet: &Bytes) -> Result<(), DropReason> {
+    /// Queues a packet for each of these leaders whose address we know. Fails if there is none.
+    pub(crate) fn send(
+        &mut self,
+        leaders: impl IntoIterator<Item = Pubkey>,
+        port: Port,
+        packet: &Bytes,
+    ) -> Result<(), DropReason> {
         let mut result = Err(DropReason::NoLeader);
-        for leader in leaders.targets() {
+        for leader in leaders {
             let Some(address) = self.address_of(&leader, port) else {
                 continue;
             };
@@ -120,21 +121,14 @@ impl Budget {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_types::Slot;
 
     #[test]
     fn only_relayed_packets_that_have_a_leader_use_the_budget() {
         let now = Now::default();
         let packet = Bytes::new();
         let leader = Pubkey::from([2; 32]);
-        let mut leaders = UpcomingLeaders::new(
-            Pubkey::default(),
-            Duration::from_millis(400),
-            crate::ForwardingPolicy::NEXT_LEADERS,
-        );
-        leaders.schedule = vec![(Slot::ZERO, leader)].into();
         let mut forwarding = Forwarding::new(1);
-        assert_eq!(forwarding.relay(now, &leaders, &packet), Err(DropReason::NoLeader));
+        assert_eq!(forwarding.relay(now, [leader], &packet), Err(DropReason::NoLeader));
 
         let tpu_quic = Some(SocketAddr::from(([127, 0, 0, 1], 8)));
         forwarding.addresses.insert(
@@ -144,11 +138,11 @@ mod tests {
                 ..Addresses::default()
             },
         );
-        assert_eq!(forwarding.relay(now, &leaders, &packet), Ok(()));
-        assert_eq!(forwarding.relay(now, &leaders, &packet), Err(DropReason::RelayBudget));
-        assert_eq!(forwarding.send(&leaders, Port::Tpu, &packet), Ok(()));
+        assert_eq!(forwarding.relay(now, [leader], &packet), Ok(()));
+        assert_eq!(forwarding.relay(now, [leader], &packet), Err(DropReason::RelayBudget));
+        assert_eq!(forwarding.send([leader], Port::Tpu, &packet), Ok(()));
         assert_eq!(
-            forwarding.relay(now.after(Duration::from_secs(1)), &leaders, &packet),
+            forwarding.relay(now.after(Duration::from_secs(1)), [leader], &packet),
             Ok(())
         );
     }

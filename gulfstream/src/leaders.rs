@@ -10,6 +10,9 @@ use sundog_types::{Now, Pubkey, Slot};
 /// If our slot is at most this far away, a forwarded transaction would reach the current leader too late to help.
 const HOLD_ONLY_SLOTS: u64 = 1;
 
+/// Agave relays to the leader that is this many slots ahead: its `FORWARD_TRANSACTIONS_TO_LEADER_AT_SLOT_OFFSET`.
+const AGAVE_RELAY_SLOTS: u64 = 2;
+
 /// The consecutive slots that a leader is drawn for.
 const WINDOW_SLOTS: usize = 4;
 
@@ -81,6 +84,13 @@ impl UpcomingLeaders {
     /// The other validators that a transaction goes to.
     pub(crate) fn targets(&self) -> impl Iterator<Item = Pubkey> {
         self.selected().into_iter().filter(|leader| *leader != self.me)
+    }
+
+    /// The only validator that Agave would relay a transaction to now, unless we are that validator.
+    pub(crate) fn agave_relay_target(&self) -> Option<Pubkey> {
+        let target_slot = self.slot().saturating_add(AGAVE_RELAY_SLOTS);
+        let (_, leader) = self.schedule.iter().find(|(slot, _)| *slot == target_slot)?;
+        if *leader == self.me { None } else { Some(*leader) }
     }
 
     /// Whether we are leading, or are one of the leaders that a transaction goes to.

@@ -65,14 +65,14 @@ pub use container::BUFFER_MAX;
 pub(crate) use container::HELD_SLOTS;
 pub use machine::Gulfstream;
 pub use metrics::{DropReason, Metrics};
-pub use policy::ForwardingPolicy;
+pub use policy::{ForwardingPolicy, TpuRules};
 pub(crate) use ports::IngressConfig;
-pub use ports::{Effect, GulfstreamConfig, Input, Source};
+pub use ports::{Effect, GulfstreamConfig, Input, Port, Source};
 pub use price::price;
 pub(crate) use retry_pool::RETRY_SLOTS;
 #[cfg(test)]
 pub(crate) use sigverify::dedup::DEDUP_SLOTS;
 pub(crate) use sigverify::queues::CHECK_BATCH_MAX;
 pub use sigverify::queues::CHECKS_MAX;
-pub use tracer::{MARKS_MAX, Mark, Step, TransactionTracer};
+pub use tracer::{Contest, MARKS_MAX, Mark, Outbid, Rejection, Step, TransactionTracer};
 pub use vote_storage::VOTERS_MAX;

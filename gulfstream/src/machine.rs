@@ -4,12 +4,12 @@
 //! a budget. A *submitted* transaction came from our RPC, and stays in the retry pool until it lands or is *lost*.
 
 use crate::bundles::{Bundles, Message, Submission};
-use crate::forwarding::{Forwarding, Port};
+use crate::forwarding::Forwarding;
 use crate::pace::{self, IngressPacer};
 use crate::retry_pool::{RETRIES_PER_CALL_MAX, RetryPool};
 use crate::sigverify::{SigVerify, queues::PacketOrigin};
 use crate::{Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, Step, TransactionTracer};
-use crate::{VerifiedTransaction, signature_of};
+use crate::{Contest, Port, TpuRules, VerifiedTransaction, signature_of};
 use crate::{container::TransactionContainer, leaders::UpcomingLeaders, vote_storage::VoteStorage};
 use bytes::Bytes;
 use std::time::Duration;
@@ -26,6 +26,7 @@ const WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// Carries transactions to the nodes that will execute them.
 pub struct Gulfstream {
+    rules: TpuRules,
     sigverify: SigVerify,
     leaders: UpcomingLeaders,
     forwarding: Forwarding,
@@ -51,6 +52,7 @@ impl Gulfstream {
     #[must_use]
     pub fn new(config: GulfstreamConfig, me: Pubkey, seed: [u8; 32]) -> Self {
         Self {
+            rules: config.rules,
             sigverify: SigVerify::new(config.ingress, config.slot, &seed),
             leaders: UpcomingLeaders::new(me, config.slot, config.forwarding),
             forwarding: Forwarding::new(config.relays_per_second),
@@ -212,10 +214,16 @@ impl Gulfstream {
         self.transactions.is_block_full = true;
     }
 
+    fn advance(&mut self, now: Now) {
+        self.now = now;
+        self.leaders.advance(now);
+        self.tracer.slot = self.leaders.slot();
+    }
+
     /// Handles a transaction from the network.
     fn on_packet(&mut self, now: Now, source: Source, packet: Bytes) {
         let signature = PacketOrigin::Network(source).traced_signature(&packet);
-        self.tracer.mark(signature, Step::Received(source));
+        self.tracer.mark_arrival(signature, &packet, Step::Received(source));
         if let Err(why) = self.admit_transaction(now, source, packet) {
             self.count_dropped(signature, why);
         }
@@ -229,7 +237,7 @@ impl Gulfstream {
         if self.transactions.contains(&packet) {
             return Err(DropReason::Duplicate);
         }
-        if matches!(source, Source::Forwarded(_)) && !self.leaders.should_hold() {
+        if source != Source::Vote && !self.may_relay(source) && !self.leaders.should_hold() {
             return Err(DropReason::NotLeadingSoon);
         }
         self.sigverify.admit(now, source, packet)
@@ -272,7 +280,7 @@ impl Gulfstream {
             self.count_lost(None, DropReason::Malformed);
             return;
         }
-        self.tracer.mark(signature, Step::Submitted);
+        self.tracer.mark_arrival(Some(signature), &packet, Step::Submitted);
 
         // A client that limits our retries resends by itself. Agave forwards each resend, so it replaces our copy.
         if self.retry_pool.accepts_resend(&signature) {
@@ -295,7 +303,8 @@ impl Gulfstream {
             match (packet.origin, result) {
                 (PacketOrigin::Rpc(_), Ok(transaction)) => self.route_submitted(now, transaction),
                 (PacketOrigin::Rpc(signature), Err(why)) => self.abandon(signature, why),
-                (PacketOrigin::Network(source), Ok(transaction)) => {
+                (PacketOrigin::Network(source), Ok(mut transaction)) => {
+                    transaction.is_traced = packet.signature.is_some();
                     if let Err(why) = self.route_verified(now, source, transaction) {
                         self.count_dropped(packet.signature, why);
                     }
@@ -310,23 +319,49 @@ impl Gulfstream {
         self.sigverify.dedup_message(now, &tx)?;
         tx.held_since = Some(now);
 
-        match (source, self.leaders.should_hold()) {
-            // Voters send to the leaders themselves, and a transaction is forwarded only once.
-            (Source::Vote | Source::Forwarded(_), false) => return Err(DropReason::NotLeadingSoon),
-            (Source::Vote, true) => self.hold_vote(tx)?,
-            (Source::Forwarded(_), true) => {
-                tx.forwarded = true;
-                self.hold(now, tx);
-            }
-            (Source::Client(_), false) => self.forwarding.relay(now, &self.leaders, tx.packet())?,
-            (Source::Client(_), true) => {
-                if self.leaders.should_forward() {
-                    tx.forwarded |= self.forwarding.relay(now, &self.leaders, tx.packet()).is_ok();
-                }
-                self.hold(now, tx);
-            }
+        let should_hold = self.leaders.should_hold();
+        // Voters send to the leaders themselves.
+        if source == Source::Vote {
+            return if should_hold {
+                self.hold_vote(tx)
+            } else {
+                Err(DropReason::NotLeadingSoon)
+            };
         }
+
+        let relayed = self.relay(now, source, tx.packet());
+        if !should_hold {
+            return relayed;
+        }
+
+        // Under the open rules, what was not relayed now is relayed if our blocks leave it behind.
+        tx.forwarded = relayed.is_ok() || source.is_forwarded() || self.rules != TpuRules::Open;
+        self.hold(now, tx);
         Ok(())
+    }
+
+    fn may_relay(&self, source: Source) -> bool {
+        if source.is_forwarded() {
+            return false;
+        }
+        match self.rules {
+            TpuRules::Open => true,
+            TpuRules::Agave { relays_staked } => relays_staked && matches!(source, Source::Staked { .. }),
+        }
+    }
+
+    /// Forwards a client's transaction to the leaders that the rules choose, or returns why it does not.
+    fn relay(&mut self, now: Now, source: Source, packet: &Bytes) -> Result<(), DropReason> {
+        if !self.may_relay(source) {
+            return Err(DropReason::NotLeadingSoon);
+        }
+        match self.rules {
+            TpuRules::Open if self.leaders.should_forward() => {
+                self.forwarding.relay(now, self.leaders.targets(), packet)
+            }
+            TpuRules::Open => Err(DropReason::NoLeader),
+            TpuRules::Agave { .. } => self.forwarding.relay(now, self.leaders.agave_relay_target(), packet),
+        }
     }
 
     /// Makes the first attempt to land a transaction from RPC. While we lead, our own block is the fastest way.
@@ -346,7 +381,7 @@ impl Gulfstream {
     fn send_submitted(&mut self, now: Now, mut transaction: VerifiedTransaction) {
         transaction.forwarded = self
             .forwarding
-            .send(&self.leaders, Port::Tpu, transaction.packet())
+            .send(self.leaders.targets(), Port::Tpu, transaction.packet())
             .is_ok();
 
         if self.leaders.includes_us() && !self.retry_pool.is_forward_only(&transaction.signature()) {
@@ -372,13 +407,16 @@ impl Gulfstream {
             }
         }
 
-        let signature = transaction.signature();
+        let signature = transaction.traced_signature();
         match self.transactions.insert(since, transaction) {
-            Ok(evicted) => {
-                self.tracer.mark(signature, Step::Held);
-                if let Some(cheapest) = evicted {
-                    self.count_dropped(cheapest, DropReason::Outbid);
+            Ok(None) => self.tracer.mark(signature, Step::Held),
+            Ok(Some(cheapest)) => {
+                if cheapest.traced_signature() != signature {
+                    self.tracer.mark(signature, Step::Held);
                 }
+                let priority = self.transactions.lowest_priority().unwrap_or_default();
+                self.tracer.mark_outbid(&cheapest, Contest::Queue, priority);
+                self.count_dropped(cheapest.traced_signature(), DropReason::Outbid);
             }
             Err(why) => self.count_dropped(signature, why),
         }
@@ -409,9 +447,16 @@ impl Gulfstream {
     }
 
     /// Forwards the best transactions that missed our blocks. We keep them too, in case the next leaders drop them.
+    /// Under Agave's rules, we keep them only if we lead again soon.
     fn forward_leftovers(&mut self, now: Now) {
-        let relay = |packet: &Bytes| self.forwarding.relay(now, &self.leaders, packet).is_ok();
+        let relay = |packet: &Bytes| self.forwarding.relay(now, self.leaders.targets(), packet).is_ok();
         self.transactions.forward_best(LEFTOVERS_MAX, relay);
+
+        if self.rules != TpuRules::Open && !self.leaders.should_hold() {
+            for leftover in self.transactions.clear() {
+                self.count_dropped(leftover.traced_signature(), DropReason::NotLeadingSoon);
+            }
+        }
     }
 
     /// Emits the verification batches that are ready, and the packets that are queued for other leaders.
@@ -446,8 +491,7 @@ impl Machine for Gulfstream {
     type Effect = Effect;
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
-        self.now = now;
-        self.leaders.advance(now);
+        self.advance(now);
 
         match input {
             Input::Packets { source, packets } => {
@@ -523,8 +567,7 @@ impl Machine for Gulfstream {
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
-        self.now = now;
-        self.leaders.advance(now);
+        self.advance(now);
 
         for _ in 0..RETRIES_PER_CALL_MAX {
             let Some(transaction) = self.retry_pool.next_retry(now) else {
@@ -533,8 +576,8 @@ impl Machine for Gulfstream {
             self.metrics.retried += 1;
             self.send_submitted(now, transaction);
         }
-        for signature in self.transactions.expire(now) {
-            self.count_dropped(signature, DropReason::Stale);
+        for stale in self.transactions.expire(now) {
+            self.count_dropped(stale.traced_signature(), DropReason::Stale);
         }
 
         self.flush_transactions(now, out);
@@ -614,7 +657,15 @@ mod tests {
 
     impl Cluster {
         fn new(leaders: &[u8]) -> Self {
-            let mut gulfstream = Gulfstream::new(GulfstreamConfig::default(), node(1), [3; 32]);
+            Self::under(TpuRules::Open, leaders)
+        }
+
+        fn under(rules: TpuRules, leaders: &[u8]) -> Self {
+            let config = GulfstreamConfig {
+                rules,
+                ..GulfstreamConfig::default()
+            };
+            let mut gulfstream = Gulfstream::new(config, node(1), [3; 32]);
             let windows = leaders.iter().flat_map(|leader| [node(*leader); 4]);
             let leaders = (0..).map(Slot::new).zip(windows).collect();
             let mut out = Vec::new();
@@ -1204,5 +1255,92 @@ mod tests {
                 Step::Dropped(DropReason::BadSignature)
             ]
         );
+    }
+
+    const AGAVE: TpuRules = TpuRules::Agave { relays_staked: false };
+    const WITH_OVERRIDES: TpuRules = TpuRules::Agave { relays_staked: true };
+    /// Node 1 leads in 24 slots, which is too late to hold a transaction for.
+    const FAR: [u8; 7] = [2, 3, 4, 2, 3, 4, 1];
+
+    fn unstaked() -> Source {
+        Source::Client(Some(node(9)))
+    }
+
+    fn staked(port: Port) -> Source {
+        Source::Staked {
+            identity: node(9),
+            port,
+        }
+    }
+
+    #[test]
+    fn the_open_rules_relay_for_every_client() {
+        for client in [unstaked(), staked(Port::Tpu)] {
+            Cluster::new(&FAR).check(client, &[(2, 7, 1), (3, 7, 1)], 0);
+        }
+    }
+
+    #[test]
+    fn agaves_rules_relay_only_for_a_staked_client_and_only_with_overrides() {
+        Cluster::under(WITH_OVERRIDES, &FAR).check(staked(Port::Tpu), &[(2, 7, 1)], 0);
+
+        for (rules, client) in [
+            (AGAVE, unstaked()),
+            (AGAVE, staked(Port::Tpu)),
+            (WITH_OVERRIDES, unstaked()),
+            (WITH_OVERRIDES, staked(Port::TpuForwards)),
+        ] {
+            let cluster = Cluster::under(rules, &FAR).check(client, &[], 0);
+            assert_eq!((cluster.dropped(DropReason::NotLeadingSoon), cluster.checked), (1, 0));
+        }
+    }
+
+    #[test]
+    fn agaves_rules_relay_to_the_leader_two_slots_ahead() {
+        let mut cluster = Cluster::under(WITH_OVERRIDES, &FAR);
+        cluster.handle(
+            T0,
+            Input::Tip {
+                slot: Slot::new(2),
+                block_height: 0,
+            },
+        );
+        cluster.check(staked(Port::Tpu), &[(3, 7, 1)], 0);
+
+        Cluster::under(WITH_OVERRIDES, &[1, 2]).check(staked(Port::Tpu), &[], 1);
+    }
+
+    #[test]
+    fn under_agaves_rules_a_leftover_is_never_forwarded_and_is_kept_only_for_a_near_window() {
+        for (leaders, held) in [(&[1, 2, 1][..], 1), (&[1, 2, 3, 4, 2, 3, 4, 1], 0)] {
+            let mut cluster = Cluster::under(AGAVE, leaders).check(unstaked(), &[], 1);
+            cluster.handle(
+                T0,
+                Input::Leading {
+                    slot: Some(Slot::new(3)),
+                },
+            );
+            cluster.handle(
+                T0,
+                Input::Tip {
+                    slot: Slot::new(4),
+                    block_height: 0,
+                },
+            );
+            cluster.handle(T0, Input::Leading { slot: None });
+
+            assert_eq!((cluster.sent.len(), cluster.gulfstream.held()), (0, held));
+            assert_eq!(cluster.dropped(DropReason::NotLeadingSoon), 1 - held as u64);
+        }
+    }
+
+    #[test]
+    fn a_transaction_that_a_node_sends_at_its_own_expense_leaves_no_trace() {
+        let packet = samples::transfer(Sample::default());
+        let payer = check(&packet).expect("it is valid").payer();
+        for (sender, marks) in [(payer, 0), (node(2), 2)] {
+            let mut cluster = Cluster::new(&[1, 2]).check(Source::Forwarded(sender), &[], 1);
+            assert_eq!(cluster.gulfstream.tracer.take().len(), marks);
+        }
     }
 }

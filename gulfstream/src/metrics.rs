@@ -37,7 +37,7 @@ sundog_types::reasons! {
         OldVote = "old_vote",
         /// All votes held are from voters with more stake.
         VotesFull = "votes_full",
-        /// Forwarded to this node, or a vote sent to it, while it does not lead soon.
+        /// This node does not lead soon, and may not relay it.
         NotLeadingSoon = "not_leading_soon",
         /// The buffer is full of better paying transactions.
         Outbid = "outbid",

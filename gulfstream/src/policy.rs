@@ -9,6 +9,19 @@ pub(crate) const LEADERS_FANOUT: usize = 2;
 /// A validator holds transactions if it leads within this many slots: Agave's `HOLD_TRANSACTIONS_SLOT_OFFSET`.
 pub(crate) const HOLD_SLOTS: u64 = 20;
 
+/// How a validator treats the transactions that clients send to its TPU (protocol/gulfstream.md#agaves-rules).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TpuRules {
+    /// It relays everybody's transactions to the upcoming leaders, so a client may send to any node.
+    #[default]
+    Open,
+    /// It empties its queue unless it leads soon. A client has to find the leader itself.
+    Agave {
+        /// Whether it relays the transactions of staked clients, as Agave does with `--staked-nodes-overrides`.
+        relays_staked: bool,
+    },
+}
+
 /// How far ahead in the leader schedule a validator sends and holds transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ForwardingPolicy {

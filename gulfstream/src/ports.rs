@@ -1,7 +1,7 @@
 //! The machine's settings, inputs and effects.
 
 use crate::bundles::{Message, Submission};
-use crate::{DropReason, ForwardingPolicy, VerifiedTransaction};
+use crate::{DropReason, ForwardingPolicy, TpuRules, VerifiedTransaction};
 use bytes::Bytes;
 use std::net::SocketAddr;
 use std::{sync::Arc, time::Duration};
@@ -10,12 +10,35 @@ use sundog_types::{Pubkey, Signature, Slot, peer::Peer};
 /// Where transactions come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// A QUIC client, with its identity if its certificate was read.
+    /// A client without stake. It has an identity over QUIC, and none over UDP.
     Client(Option<Pubkey>),
-    /// A validator, on the port for forwarded transactions: these are never forwarded again.
+    /// A QUIC client whose identity has stake.
+    Staked { identity: Pubkey, port: Port },
+    /// Another Sundog node, which has already chosen us as a leader.
     Forwarded(Pubkey),
     /// A vote, from the vote port or from gossip.
     Vote,
+}
+
+impl Source {
+    /// Whether the sender has already forwarded the transaction. We never forward it again, so that it cannot loop.
+    #[must_use]
+    pub const fn is_forwarded(self) -> bool {
+        match self {
+            Self::Forwarded(_) => true,
+            Self::Staked { port, .. } => matches!(port, Port::TpuForwards),
+            Self::Client(_) | Self::Vote => false,
+        }
+    }
+}
+
+/// One of a leader's QUIC ports. Under [`TpuRules::Open`], a Sundog node serves both on one socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Port {
+    /// For clients, and for the transactions of a node's RPC.
+    Tpu,
+    /// For relayed transactions.
+    TpuForwards,
 }
 
 /// The inputs of Gulf Stream.
@@ -126,6 +149,8 @@ pub struct GulfstreamConfig {
     pub slot: Duration,
     /// Which leaders get a transaction.
     pub forwarding: ForwardingPolicy,
+    /// Which clients' transactions are relayed.
+    pub rules: TpuRules,
 }
 
 impl Default for GulfstreamConfig {
@@ -136,6 +161,7 @@ impl Default for GulfstreamConfig {
             relays_per_second: 10_000,
             slot: Duration::from_millis(400),
             forwarding: ForwardingPolicy::NEXT_LEADERS,
+            rules: TpuRules::Open,
         }
     }
 }

@@ -17,6 +17,10 @@ use sundog_types::{
 /// Units reserved for an instruction if the transaction sets no limit, depending on the kind of program.
 const UNITS_DEFAULT: u64 = 200_000;
 const UNITS_DEFAULT_BUILTIN: u64 = 3_000;
+/// What the nine bytes of a `SetComputeUnitPrice` instruction cost, rounded up.
+const SET_PRICE_DATA_UNITS: u64 = 3;
+/// Micro-lamports in a lamport.
+const MICRO: u128 = 1_000_000;
 
 /// What a transaction pays and costs, as far as its bytes show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,7 +36,7 @@ impl Price {
     /// (protocol/gulfstream.md#leaders-ahead).
     #[must_use]
     pub fn priority(self) -> u64 {
-        let scaled = u128::from(self.reward_lamports) * 1_000_000;
+        let scaled = u128::from(self.reward_lamports) * MICRO;
         u64::try_from(scaled / (u128::from(self.cost_units) + 1)).unwrap_or(u64::MAX)
     }
 }
@@ -42,7 +46,9 @@ impl Price {
 #[must_use]
 pub fn price(transaction: &VersionedTransaction) -> Price {
     let message = &transaction.message;
-    let ComputeBudget { units, priority_fee } = compute_budget_of(message);
+    let ComputeBudget {
+        units, priority_fee, ..
+    } = compute_budget_of(message);
     let signatures = transaction.signatures.len();
     let base_fee = LAMPORTS_PER_SIGNATURE * signatures as u64;
     Price {
@@ -51,9 +57,46 @@ pub fn price(transaction: &VersionedTransaction) -> Price {
     }
 }
 
+/// The compute unit price that a transaction pays, in micro-lamports.
+pub(crate) fn unit_price(transaction: &VersionedTransaction) -> u64 {
+    compute_budget_of(&transaction.message).unit_price.unwrap_or(0)
+}
+
+/// The lowest compute unit price with which a transaction would rank above this priority, in micro-lamports.
+pub(crate) fn unit_price_to_beat(transaction: &VersionedTransaction, priority: u64) -> u64 {
+    let budget = compute_budget_of(&transaction.message);
+    let Price {
+        reward_lamports,
+        mut cost_units,
+    } = price(transaction);
+    let base_reward = reward_lamports - budget.priority_fee;
+
+    // The instruction that sets a price has a cost of its own, and raises the default limit.
+    let mut units = budget.units;
+    if budget.unit_price.is_none() {
+        if !budget.has_limit {
+            units = (units + UNITS_DEFAULT_BUILTIN).min(UNITS_MAX.into());
+        }
+        cost_units += units - budget.units + SET_PRICE_DATA_UNITS;
+    }
+
+    let reward = ((u128::from(priority) + 1) * (u128::from(cost_units) + 1)).div_ceil(MICRO);
+    let priority_fee = reward.saturating_sub(base_reward.into());
+    if priority_fee == 0 {
+        return 0;
+    }
+    // The fee is rounded up to whole lamports.
+    let unit_price = (priority_fee - 1) * MICRO / u128::from(units.max(1)) + 1;
+    u64::try_from(unit_price).unwrap_or(u64::MAX)
+}
+
 /// The compute units that a message requests, and what it offers for them.
 pub(crate) struct ComputeBudget {
     pub(crate) units: u64,
+    /// Whether the message sets `units` itself.
+    has_limit: bool,
+    /// In micro-lamports. `None` if the message would need another instruction to set it.
+    unit_price: Option<u64>,
     /// In lamports, for all of the units.
     priority_fee: u64,
 }
@@ -65,6 +108,8 @@ pub(crate) fn compute_budget_of(message: &VersionedMessage) -> ComputeBudget {
             let requested = Requested::of(&message.config);
             ComputeBudget {
                 units: requested.units.into(),
+                has_limit: true,
+                unit_price: Some(requested.unit_price()),
                 priority_fee: requested.priority_fee,
             }
         }
@@ -76,7 +121,7 @@ fn budget_from_instructions(message: &VersionedMessage) -> ComputeBudget {
     let keys = message.static_account_keys();
     let mut limit = None;
     let mut default_limit = 0;
-    let mut unit_price = 0;
+    let mut unit_price = None;
     for instruction in message.instructions() {
         let Some(program) = keys.get(usize::from(instruction.program_id_index)) else {
             continue;
@@ -90,17 +135,18 @@ fn budget_from_instructions(message: &VersionedMessage) -> ComputeBudget {
             // Like the bank, this ignores bytes after the instruction.
             match ComputeBudgetInstruction::deserialize(&mut instruction.data.as_slice()) {
                 Ok(ComputeBudgetInstruction::SetComputeUnitLimit(units)) => limit = Some(units.into()),
-                Ok(ComputeBudgetInstruction::SetComputeUnitPrice(price)) => unit_price = price,
+                Ok(ComputeBudgetInstruction::SetComputeUnitPrice(price)) => unit_price = Some(price),
                 _ => {}
             }
         }
     }
 
     let units = limit.unwrap_or(default_limit).min(UNITS_MAX.into());
-    // The unit price is in microlamports.
-    let priority_fee = (u128::from(unit_price) * u128::from(units)).div_ceil(1_000_000);
+    let priority_fee = (u128::from(unit_price.unwrap_or(0)) * u128::from(units)).div_ceil(MICRO);
     ComputeBudget {
         units,
+        has_limit: limit.is_some(),
+        unit_price,
         priority_fee: u64::try_from(priority_fee).unwrap_or(u64::MAX),
     }
 }
@@ -227,5 +273,19 @@ mod tests {
             cost_units: 90,
         };
         assert!(expensive.priority() > cheap.priority() && small.priority() > cheap.priority());
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_price_to_beat_a_priority_is_the_lowest_that_does(limit in 1..=UNITS_MAX, priority in 0..1_000_000_000_000_u64) {
+            let priced = |unit_price| {
+                let sample = Sample { unit_limit: Some(limit), unit_price, ..Sample::default() };
+                samples::check(&samples::transfer(sample)).expect("it is valid")
+            };
+            let winning = unit_price_to_beat(priced(0).transaction(), priority);
+
+            proptest::prop_assert!(priced(winning).price().priority() > priority);
+            proptest::prop_assert!(winning == 0 || priced(winning - 1).price().priority() <= priority);
+        }
     }
 }

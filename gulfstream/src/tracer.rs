@@ -2,7 +2,8 @@
 //!
 //! A *mark* is one entry of that trace. A step *loses* a transaction if the node gives up on it there.
 
-use crate::{DropReason, Source};
+use crate::price::{unit_price, unit_price_to_beat};
+use crate::{DropReason, Source, VerifiedTransaction};
 use bytes::Bytes;
 use sundog_types::{Pubkey, Signature, Slot, transaction::first_signature};
 
@@ -22,10 +23,42 @@ pub enum Step {
     Held,
     /// It went into this node's block.
     Executed(Slot),
-    /// The bank did not let it into that block, for this reason.
-    Rejected(Box<str>),
+    /// The bank did not let it into that block. The text gives the reason.
+    Rejected(Rejection, Box<str>),
+    /// Transactions that pay more took its place.
+    Outbid(Box<Outbid>),
     /// Gulf Stream dropped it.
     Dropped(DropReason),
+}
+
+/// What kept a transaction out of a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rejection {
+    /// Its blockhash is too old, or unknown on the leader's fork.
+    Blockhash,
+    /// Its fee payer does not exist, or cannot pay.
+    FeePayer,
+    /// Anything else.
+    Invalid,
+}
+
+/// What a transaction paid, and what it should have paid. Both are in micro-lamports per compute unit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Outbid {
+    pub contest: Contest,
+    pub price: u64,
+    pub winning_price: u64,
+}
+
+/// What a transaction competed for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Contest {
+    /// An entry in our queue.
+    Queue,
+    /// The compute units of our block for this slot.
+    Block(Slot),
+    /// The compute units that may write one account in that block.
+    Account(Slot, Pubkey),
 }
 
 /// One entry of a trace: a step of one transaction.
@@ -33,11 +66,21 @@ pub enum Step {
 pub struct Mark {
     /// A short hash of the signature.
     tag: u64,
-    /// The whole signature, kept only if this step lost the transaction.
-    lost: Option<Box<Signature>>,
-    is_expiry: bool,
+    retained: Retained,
     pub unix_ms: u64,
+    /// The slot that the node was in.
+    pub slot: Slot,
     pub step: Step,
+}
+
+/// What a mark keeps of its transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Retained {
+    Nothing,
+    /// The step lost the transaction.
+    Signature(Box<Signature>),
+    /// The transaction arrived. A report decodes the packet when somebody asks.
+    Packet(Bytes),
 }
 
 impl Step {
@@ -48,7 +91,7 @@ impl Step {
                 why,
                 DropReason::Duplicate | DropReason::Stale | DropReason::NotLeadingSoon
             ),
-            Self::Rejected(_) => true,
+            Self::Rejected(..) => true,
             _ => false,
         }
     }
@@ -58,13 +101,40 @@ impl Mark {
     /// The transaction's signature, if this step lost it.
     #[must_use]
     pub fn lost(&self) -> Option<&Signature> {
-        self.lost.as_deref()
+        match &self.retained {
+            Retained::Signature(signature) => Some(signature),
+            Retained::Nothing | Retained::Packet(_) => None,
+        }
+    }
+
+    /// The transaction as it arrived, if this step is its arrival outside a bundle.
+    #[must_use]
+    pub const fn packet(&self) -> Option<&Bytes> {
+        match &self.retained {
+            Retained::Packet(packet) => Some(packet),
+            Retained::Nothing | Retained::Signature(_) => None,
+        }
     }
 
     /// Whether the transaction was lost because its blockhash was too old.
     #[must_use]
     pub const fn is_expiry(&self) -> bool {
-        self.is_expiry
+        matches!(
+            self.step,
+            Step::Dropped(DropReason::Expired) | Step::Rejected(Rejection::Blockhash, _)
+        )
+    }
+
+    /// A number that the marks of one transaction share.
+    #[must_use]
+    pub const fn tag(&self) -> u64 {
+        self.tag
+    }
+
+    /// About how much memory it takes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        size_of::<Self>() + self.packet().map_or(0, Bytes::len)
     }
 
     /// Whether it is about the transaction with this signature.
@@ -89,39 +159,53 @@ fn tag(signature: &Signature) -> u64 {
 pub struct TransactionTracer {
     /// The time that new marks get. The node sets it.
     pub unix_ms: u64,
+    /// The slot that new marks get.
+    pub(crate) slot: Slot,
     marks: Vec<Mark>,
 }
 
 impl TransactionTracer {
-    /// Notes a step. A packet without a signature leaves no mark.
+    /// Notes a step. A transaction without a signature leaves no mark.
     pub fn mark(&mut self, signature: impl Into<Option<Signature>>, step: Step) {
-        let is_expiry = step == Step::Dropped(DropReason::Expired);
-        self.push(signature.into(), step, is_expiry);
-    }
-
-    /// Notes a step that lost a transaction because its blockhash was too old, such as the bank's rejection.
-    pub fn mark_expiry(&mut self, signature: impl Into<Option<Signature>>, step: Step) {
-        self.push(signature.into(), step, true);
-    }
-
-    fn push(&mut self, signature: Option<Signature>, step: Step, is_expiry: bool) {
-        let Some(signature) = signature else { return };
-        if self.marks.len() >= MARKS_MAX {
-            return;
-        }
-
-        let lost = if step.is_loss() {
-            Some(Box::new(signature))
+        let Some(signature) = signature.into() else { return };
+        let retained = if step.is_loss() {
+            Retained::Signature(Box::new(signature))
         } else {
-            None
+            Retained::Nothing
         };
-        self.marks.push(Mark {
-            tag: tag(&signature),
-            lost,
-            is_expiry,
-            unix_ms: self.unix_ms,
-            step,
-        });
+        self.push(&signature, retained, step);
+    }
+
+    /// Notes that a packet has arrived, and keeps it.
+    pub fn mark_arrival(&mut self, signature: Option<Signature>, packet: &Bytes, step: Step) {
+        if let Some(signature) = signature {
+            self.push(&signature, Retained::Packet(packet.clone()), step);
+        }
+    }
+
+    /// Notes that a transaction lost to others, and would have had to rank above this priority.
+    pub fn mark_outbid(&mut self, loser: &VerifiedTransaction, contest: Contest, priority: u64) {
+        let Some(signature) = loser.traced_signature() else {
+            return;
+        };
+        let outbid = Outbid {
+            contest,
+            price: unit_price(loser.transaction()),
+            winning_price: unit_price_to_beat(loser.transaction(), priority),
+        };
+        self.mark(signature, Step::Outbid(Box::new(outbid)));
+    }
+
+    fn push(&mut self, signature: &Signature, retained: Retained, step: Step) {
+        if self.marks.len() < MARKS_MAX {
+            self.marks.push(Mark {
+                tag: tag(signature),
+                retained,
+                unix_ms: self.unix_ms,
+                slot: self.slot,
+                step,
+            });
+        }
     }
 
     /// Notes a step of each transaction in a bundle, and returns how many have a signature.
@@ -149,9 +233,12 @@ mod tests {
         let mut tracer = TransactionTracer::default();
         let signature = Signature::default();
         tracer.mark(signature, Step::Dropped(DropReason::Expired));
-        tracer.mark_expiry(signature, Step::Rejected("too old".into()));
+        tracer.mark(signature, Step::Rejected(Rejection::Blockhash, "too old".into()));
         tracer.mark(signature, Step::Dropped(DropReason::Stale));
-        tracer.mark(signature, Step::Rejected("Blockhash not found".into()));
+        tracer.mark(
+            signature,
+            Step::Rejected(Rejection::Invalid, "Blockhash not found".into()),
+        );
         let expiries: Vec<bool> = tracer.take().iter().map(Mark::is_expiry).collect();
         assert_eq!(expiries, [true, true, false, false]);
     }

@@ -70,7 +70,9 @@ pub use cluster_nodes::tree_cache::TreeCache;
 pub use config::{ConfigError, TurbineConfig, Versions};
 pub use machine::Turbine;
 pub use metrics::{DropReason, Metrics, Refusal, SendKind};
-pub use ports::{DeadReason, DuplicateReason, Effect, EpochInfo, Input, RepairKind, Route, Sender, VerifyItem};
+pub use ports::{
+    DeadReason, DuplicateReason, Effect, EpochInfo, Input, MirrorKind, Mirrors, RepairKind, Route, Sender, VerifyItem,
+};
 pub use serve_repair::{ServedKind, ShredSource};
 pub use shredder::recover::{RecoverError, recover};
 pub use shredder::{FecSet, Shredder};

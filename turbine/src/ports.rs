@@ -175,6 +175,22 @@ impl Route {
     }
 }
 
+/// Which of a node's two shred feeds a shred belongs to (protocol/turbine.md#shred-feed).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MirrorKind {
+    /// The shreds of its own blocks.
+    Own,
+    /// Other leaders' shreds that came through Turbine, or that it recovered from those.
+    Retransmitted,
+}
+
+/// Which shred feeds have receivers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Mirrors {
+    pub own: bool,
+    pub retransmitted: bool,
+}
+
 /// What is sent from the repair socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RepairKind {
@@ -248,6 +264,8 @@ pub enum Effect {
         /// The receiver's layer in the tree: 0 for the root.
         layer: u8,
     },
+    /// Copy a shred to the receivers outside the cluster.
+    Mirror { shred: Bytes, kind: MirrorKind },
     /// Send a datagram from the repair socket.
     SendRepair {
         to: SocketAddr,
@@ -272,6 +290,8 @@ pub enum Effect {
         batch: Bytes,
         /// The index of the batch's first shred.
         first_index: ShredIndex,
+        /// The index after its last shred.
+        end_index: ShredIndex,
         /// Whether this batch ends the block.
         last_in_slot: bool,
     },

@@ -63,7 +63,7 @@ mod svm;
 mod transaction;
 
 pub use accounts::RootedAccounts;
-pub use bank::{Bank, Executed, MarkerError, RestoreError, Simulation, VoteAccount, snapshot};
+pub use bank::{Bank, Executed, MarkerError, RestoreError, Shortfall, Simulation, VoteAccount, snapshot};
 pub use genesis::GenesisConfig;
 pub use inflation::InflationRate;
 pub use rules::Rules;

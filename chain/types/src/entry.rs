@@ -1,13 +1,15 @@
 //! Entries, the records of Proof of History, and their batches on the wire.
 
 use crate::{
-    Hash,
+    Hash, Slot,
     read::{ReadError, Reader},
     transaction::{DecodeError, append_transaction, decode_transaction, encoded_length},
 };
+use bytes::Bytes;
 use serde::Serialize;
 use solana_message::VersionedMessage;
 use solana_transaction::versioned::VersionedTransaction;
+use std::ops::Range;
 
 /// The bytes of an entry before its transactions: the number of hashes, the hash and a count.
 const HEADER_BYTES: usize = 48;
@@ -37,6 +39,15 @@ impl Entry {
     pub fn encoded_length(&self) -> usize {
         HEADER_BYTES + self.transactions.iter().map(encoded_length).sum::<usize>()
     }
+}
+
+/// The payload of one completed range of data shreds. [`decode_batch`] reads its entries, if it has any.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeshreddedBatch {
+    pub slot: Slot,
+    /// The indexes of its data shreds.
+    pub shreds: Range<u32>,
+    pub bytes: Bytes,
 }
 
 /// Why bytes are not a batch of entries. The block that contains them can never become valid.

@@ -56,15 +56,20 @@ impl Ingress {
                 .votes
                 .take(now, with_one_second_burst(self.config.votes_per_second)),
             Source::Client(None) => self.admit_unstaked(now),
+            Source::Staked { identity, .. } => self.admit_staked(now, identity),
             Source::Client(Some(peer)) | Source::Forwarded(peer) => self.admit_peer(now, peer),
         }
     }
 
+    /// A client that has its stake from an override is not among the nodes, and gets the minimum rate.
+    fn admit_staked(&mut self, now: Now, peer: Pubkey) -> bool {
+        let per_second = self.staked_rate(self.stake(&peer));
+        take_token(&mut self.staked, now, peer, per_second)
+    }
+
     fn admit_peer(&mut self, now: Now, peer: Pubkey) -> bool {
-        let stake = self.stake(&peer);
-        if stake > 0 {
-            let per_second = self.staked_rate(stake);
-            return take_token(&mut self.staked, now, peer, per_second);
+        if self.stake(&peer) > 0 {
+            return self.admit_staked(now, peer);
         }
 
         if !self.admit_unstaked(now) {

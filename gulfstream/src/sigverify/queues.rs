@@ -10,6 +10,7 @@ use std::time::Duration;
 use sundog_types::{
     Now, Signature,
     rate::{Bucket, Rate},
+    transaction::fee_payer,
 };
 
 /// The most packets in one verification batch: a few milliseconds on one core.
@@ -47,12 +48,14 @@ pub(crate) enum PacketOrigin {
 }
 
 impl PacketOrigin {
-    /// The unverified signature under which the tracer records a packet. Votes are not traced.
+    /// The unverified signature under which the tracer records a packet. `None` if the packet is not traced.
     pub(crate) fn traced_signature(self, packet: &[u8]) -> Option<Signature> {
-        if self == Self::Network(Source::Vote) {
-            return None;
+        match self {
+            Self::Network(Source::Vote) => None,
+            // Only an injected flood is paid for by the node that sends it. It would evict the traces of users.
+            Self::Network(Source::Forwarded(node)) if fee_payer(packet) == Some(node) => None,
+            _ => signature_of(packet),
         }
-        signature_of(packet)
     }
 }
 
@@ -89,7 +92,7 @@ impl Queues {
         let (queue, max) = match origin {
             PacketOrigin::Network(Source::Vote) => (&mut self.votes, VOTE_QUEUE_MAX),
             PacketOrigin::Rpc(_) => (&mut self.submitted, RPC_QUEUE_MAX),
-            PacketOrigin::Network(Source::Client(_) | Source::Forwarded(_)) => {
+            PacketOrigin::Network(Source::Client(_) | Source::Staked { .. } | Source::Forwarded(_)) => {
                 (&mut self.transactions, TRANSACTION_QUEUE_MAX)
             }
         };

@@ -19,6 +19,7 @@ const PRINTED_BY: &[(&str, &str)] = &[
     ("tools/debug/src/compare/", "compare"),
     ("tools/runner/", "test merge"),
     ("tools/gateway/", "test localnet"),
+    ("tools/relay/", "localnet"),
     ("tools/bench/", "bench"),
     ("tools/cli/src/query/", "tower"),
     ("tools/cli/src/commands/", ""),

@@ -99,6 +99,7 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
         Io::Yes,
         "chain/types chain/runtime validator/faults validator/net validator/storage api/rpc api/client api/server",
     ),
+    ("tools/relay", Io::Yes, "chain/types validator/faults validator/net"),
     (
         "tools/console",
         Io::Yes,
@@ -108,7 +109,7 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
         "tools/localnet",
         Io::Yes,
         "chain/ poh validator/faults validator/reports devices api/rpc api/client api/server tools/debug \
-         tools/scenario tools/terminal tools/console tools/gateway",
+         tools/scenario tools/terminal tools/console tools/gateway tools/relay",
     ),
     (
         "tools/runner",

@@ -2,5 +2,6 @@
 
 mod bundles;
 mod overload;
+mod senders;
 mod stress;
 mod transfers;

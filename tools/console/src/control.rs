@@ -92,6 +92,11 @@ pub enum Request {
     },
     /// Give a running node another identity.
     SetIdentity { node: usize, request: SetIdentity },
+    /// Give a client ports of its own, or move it to another region.
+    PlaceClient {
+        name: String,
+        region: Option<sundog_faults::Region>,
+    },
     /// Save the state of all nodes.
     Save { name: String },
     /// Roll all nodes back to a saved state.
@@ -109,7 +114,9 @@ impl Request {
     /// The verb that it is about, if any.
     pub fn order(&self) -> anyhow::Result<Option<Order>> {
         let verb = match self.clone() {
-            Self::Hello | Self::Down | Self::Save { .. } | Self::Restore { .. } => return Ok(None),
+            Self::Hello | Self::Down | Self::Save { .. } | Self::Restore { .. } | Self::PlaceClient { .. } => {
+                return Ok(None);
+            }
             Self::Divert { .. } | Self::AddWith { .. } | Self::RestartWith { .. } | Self::SetIdentity { .. } => {
                 return Ok(None);
             }

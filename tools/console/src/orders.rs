@@ -16,6 +16,8 @@ pub fn needs_processes(verb: &FaultCommand) -> bool {
         FaultCommand::Fault(NodeFault { fault, .. }) => {
             matches!(fault, Fault::FullDisk | Fault::Corrupt | Fault::Foreign)
         }
+        // Only a localnet's supervisor stands between clients and nodes.
+        FaultCommand::OuterLink(order) => order.client().is_some(),
         FaultCommand::Partition(_) | FaultCommand::Link(_) | FaultCommand::Heal => false,
     }
 }
@@ -43,8 +45,9 @@ pub fn changed_network(cluster: &Cluster, verb: &FaultCommand) -> anyhow::Result
     network.apply(verb, count)?;
     let message = match verb {
         FaultCommand::Partition(_) => format!("partitioned: {}", network.partitioned(count).unwrap_or_default()),
-        FaultCommand::Link(_) => {
-            let links: Vec<String> = network.links.iter().map(|link| format!("link {link}")).collect();
+        FaultCommand::Link(_) | FaultCommand::OuterLink(_) => {
+            let mut links: Vec<String> = network.links.iter().map(|link| format!("link {link}")).collect();
+            links.extend(network.outer_links.iter().map(|link| format!("link {link}")));
             if links.is_empty() {
                 "no link has faults".into()
             } else {

@@ -242,6 +242,12 @@ impl<'a> SoFar<'a> {
             FaultCommand::Add(Some(_)) if !self.has_regions => {
                 refuse!("the cluster has no regions; list some under `cluster.regions`")
             }
+            FaultCommand::OuterLink(order) => {
+                refuse!(
+                    "a scenario has only nodes, and `{}` is not one; use a number, such as 2",
+                    order.name
+                )
+            }
             FaultCommand::Add(_) => self.nodes += 1,
             FaultCommand::Act(node, Act::Kill | Act::Stop | Act::PowerCut { .. }) => self.down.extend([node]),
             _ => {}

@@ -4,7 +4,7 @@
 //! which must have the block before it can begin its own. If direct broadcast is allowed, the leader of a small cluster
 //! skips the tree and sends to every node.
 
-use crate::{FecSet, SendKind, cluster_nodes::ClusterNodesCache, context::Context, shredder::padding};
+use crate::{FecSet, MirrorKind, SendKind, cluster_nodes::ClusterNodesCache, context::Context, shredder::padding};
 use bytes::Bytes;
 use sundog_types::shred::{Shred, Signed};
 
@@ -52,6 +52,7 @@ impl BroadcastStage {
             };
             if nodes.leader(shred.slot()) == Some(nodes.identity()) {
                 self.broadcast(cx, &shred, nodes);
+                cx.mirror(&shred, MirrorKind::Own);
             }
         }
     }

@@ -14,7 +14,7 @@
 use super::Turbine;
 use crate::sigverify::{Signer, queue::Unverified};
 use crate::{ArrivalPath, DropReason, FecSet, RecoverError, Refusal, SendKind, Sender};
-use crate::{retransmit::should_retransmit_rejected, set_id::SetId};
+use crate::{MirrorKind, retransmit::should_retransmit_rejected, set_id::SetId};
 use bytes::Bytes;
 use sundog_types::shred::{DropReason as ShredDrop, Shred, Signed, View, hash_roots};
 
@@ -152,6 +152,8 @@ impl Turbine {
                 // These are old enough that our children have repaired them too.
                 ArrivalPath::Repair { .. } | ArrivalPath::Stored | ArrivalPath::Synced { .. } => {}
             }
+        } else if inserted.is_ok() && matches!(source, ArrivalPath::Turbine { .. } | ArrivalPath::Recovered) {
+            cx.mirror(&shred, MirrorKind::Retransmitted);
         }
 
         if inserted.is_err() {
@@ -184,6 +186,11 @@ impl Turbine {
 
     /// Broadcasts and inserts an FEC set of our own block.
     pub(super) fn broadcast_and_insert(&mut self, mut set: FecSet) {
+        // A reader cannot rebuild the padding that a direct broadcast leaves out, so it gets the whole set.
+        for shred in set.data.iter().chain(&set.code) {
+            self.cx.mirror(shred, MirrorKind::Own);
+        }
+
         if self.broadcast.is_direct(&self.nodes) {
             self.broadcast.broadcast_unpadded(&mut self.cx, &set, &mut self.nodes);
             // Repair serves only data shreds, so the coding shreds have no further use.

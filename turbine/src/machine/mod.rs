@@ -6,7 +6,7 @@ mod ingest;
 
 use crate::cluster_nodes::{ClusterNodesCache, tree_cache::TreeCache};
 use crate::serve_repair::{ServeRepair, ServedKind, ShredSource};
-use crate::{ArrivalPath, Effect, Input, Metrics, Refusal, RepairKind, Status, TurbineConfig, Versions};
+use crate::{ArrivalPath, Effect, Input, Metrics, Mirrors, Refusal, RepairKind, Status, TurbineConfig, Versions};
 use crate::{broadcast::BroadcastStage, context::Context, filter::ShredFilter, repair::RepairService};
 use crate::{retransmit::RetransmitStage, sigverify::ShredSigVerifier, window::WindowService};
 use bytes::Bytes;
@@ -61,6 +61,11 @@ impl Turbine {
     pub const fn set_direct_broadcast(&mut self, is_allowed: bool) {
         self.broadcast = BroadcastStage::new(is_allowed);
         self.window.set_restores_padding(is_allowed);
+    }
+
+    /// Chooses the shreds that come out as [`Effect::Mirror`]. By default none do.
+    pub const fn set_mirrors(&mut self, mirrors: Mirrors) {
+        self.cx.mirrors = mirrors;
     }
 
     /// Shares a tree cache with other nodes that see the same cluster. Call it before the first input.

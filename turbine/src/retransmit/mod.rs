@@ -6,7 +6,7 @@
 mod deduper;
 
 use crate::metrics::{DropReason, SendKind, TreeLayer};
-use crate::{cluster_nodes::ClusterNodesCache, context::Context, set_id::SetId};
+use crate::{MirrorKind, cluster_nodes::ClusterNodesCache, context::Context, set_id::SetId};
 pub(crate) use deduper::BYTES_MAX;
 use deduper::{SETS_MAX, SLOTS_MAX, ShredDeduper};
 use std::sync::Arc;
@@ -70,7 +70,10 @@ impl RetransmitStage {
             .deduper
             .insert(cx.tip, set, shred.merkle_root(), shred.leaf_index())
         {
-            Ok(()) => cx.send(shred, kind, children),
+            Ok(()) => {
+                cx.send(shred, kind, children);
+                cx.mirror(shred, MirrorKind::Retransmitted);
+            }
             Err(_) => cx.metrics.unsent_again += 1,
         }
         root_distance

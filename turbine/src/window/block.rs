@@ -289,6 +289,7 @@ impl Block {
                     parent,
                     batch: self.take_batch(),
                     first_index,
+                    end_index: ShredIndex::new(self.consumed),
                     last_in_slot,
                 });
             }

@@ -1,6 +1,7 @@
 //! Whole Turbine machines against each other: blocks arrive, whatever the network does.
 
 mod ancestors;
+mod feed;
 mod hostile;
 mod limits;
 mod repair;

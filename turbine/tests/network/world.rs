@@ -12,8 +12,8 @@ use std::{
     time::Duration,
 };
 use sundog_turbine::{
-    DeadReason, DuplicateReason, Effect, EpochInfo, FecSet, Input, SendKind, Sender, ShredSource, ShredTimeline,
-    Shredder, Turbine, TurbineConfig,
+    DeadReason, DuplicateReason, Effect, EpochInfo, FecSet, Input, MirrorKind, SendKind, Sender, ShredSource,
+    ShredTimeline, Shredder, Turbine, TurbineConfig,
 };
 use sundog_types::{
     Epoch, Hash, Machine as _, Now, Pubkey, ShredIndex, Slot,
@@ -87,6 +87,7 @@ pub(crate) struct Node {
     /// What peers agreed on about the ancestors of each slot.
     pub ancestors: BTreeMap<Slot, Vec<(Slot, Hash)>>,
     pub retransmitted: BTreeMap<Bytes, u32>,
+    pub mirrored: Vec<(MirrorKind, Bytes)>,
 }
 
 impl Node {
@@ -201,6 +202,7 @@ impl World {
             timelines: Vec::new(),
             ancestors: BTreeMap::new(),
             retransmitted: BTreeMap::new(),
+            mirrored: Vec::new(),
         }
     }
 
@@ -368,6 +370,7 @@ impl World {
                         assert!(before.is_none(), "stored once");
                     }
                 }
+                Effect::Mirror { shred, kind } => node.mirrored.push((kind, shred)),
                 Effect::SlotStarted { .. } => {}
                 Effect::Ancestors { slot, hashes } => {
                     assert!(node.ancestors.insert(slot, hashes).is_none(), "told once")

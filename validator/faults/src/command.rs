@@ -1,7 +1,7 @@
 //! The commands that inject and end faults.
 
 use crate::{
-    Fault, LinkOrder, NodeFault, Region,
+    Fault, LinkOrder, NodeFault, OuterLinkOrder, Region,
     notation::{listed, word},
 };
 use clap::{Subcommand, ValueEnum};
@@ -13,8 +13,9 @@ pub enum FaultCommand {
     /// Only nodes of the same group reach each other. Those in no group form one more.
     Partition(Vec<Vec<usize>>),
     Link(LinkOrder),
+    OuterLink(OuterLinkOrder),
     Fault(NodeFault),
-    /// Ends the three above.
+    /// Ends the four above.
     Heal,
     Act(usize, Act),
     /// Adds a node without stake, in this region or else in the next one of the cluster.
@@ -92,7 +93,10 @@ impl FaultCommand {
     /// Whether `heal` ends it.
     #[must_use]
     pub const fn heals(&self) -> bool {
-        matches!(self, Self::Partition(_) | Self::Link(_) | Self::Fault(_))
+        matches!(
+            self,
+            Self::Partition(_) | Self::Link(_) | Self::OuterLink(_) | Self::Fault(_)
+        )
     }
 
     /// Whether it can be done for a time.
@@ -149,6 +153,7 @@ impl FaultCommand {
                 !groups.is_empty()
             }
             Self::Link(LinkOrder { ends: (one, other), .. }) => one.0.iter_mut().chain(&mut other.0).all(stays),
+            Self::OuterLink(order) => order.nodes.0.iter_mut().all(stays),
             Self::Fault(NodeFault {
                 node,
                 fault: Fault::Equivocate { to },
@@ -174,6 +179,7 @@ impl fmt::Display for FaultCommand {
                 )
             }
             Self::Link(order) => order.fmt(f),
+            Self::OuterLink(order) => order.fmt(f),
             Self::Fault(fault) => fault.fmt(f),
             Self::Heal => f.write_str("heal"),
             Self::Add(None) => f.write_str("add"),

@@ -13,6 +13,10 @@ use std::{fmt, mem::discriminant, ops::RangeInclusive, time::Duration};
 const DISK_MS_MAX: i32 = 2_000;
 /// At the upper end, a node needs several slots to replay an empty block.
 const CPU_FACTORS: RangeInclusive<i64> = 2..=1_000;
+/// The most accounts that one node congests. Each of its transactions writes them all.
+const CONGESTED_MAX: usize = 8;
+/// A leader ranks by all that it earns per compute unit, and the base fee alone gives a plain transfer over half of this.
+const CONGESTION_PRICE: u32 = 1_000_000;
 
 /// The address of the account that a heavy flood writes.
 pub const HOT_ACCOUNT: [u8; 32] = [7; 32];
@@ -51,6 +55,15 @@ pub enum Fault {
         rate: u16,
         /// Compute unit price of its transactions, in micro-lamports.
         #[arg(long, default_value_t = 0)]
+        price: u32,
+    },
+    /// Fill the compute limit of some accounts in every leader's blocks, so that only a higher price gets to write them.
+    Congest {
+        /// The accounts, up to 8.
+        #[arg(value_name = "ADDRESS", required = true, value_delimiter = ',', value_parser = notation::address)]
+        accounts: Vec<String>,
+        /// Compute unit price of the competing transactions, in micro-lamports. The sending node pays it.
+        #[arg(long, default_value_t = CONGESTION_PRICE)]
         price: u32,
     },
     /// Skew a node's wall clock.
@@ -184,6 +197,9 @@ impl NodeFault {
             Fault::Equivocate { .. } | Fault::Flood { .. } | Fault::Lag { .. } if nodes < 2 => {
                 refuse!("`{self}` needs a second node; `add` one")
             }
+            Fault::Congest { accounts, .. } if accounts.len() > CONGESTED_MAX => {
+                refuse!("one node can congest {CONGESTED_MAX} accounts; give the others to another node with --from")
+            }
             Fault::SlowDisk { ms } if !(1..=DISK_MS_MAX).contains(ms) => {
                 refuse!("a write delay of {ms} ms is out of range; use 1 to {DISK_MS_MAX}")
             }
@@ -205,6 +221,12 @@ impl NodeFault {
             Fault::Skip => "skips its slots".to_owned(),
             Fault::Withhold { what } => format!("withholds {}", word(what)),
             Fault::Flood { with, rate, .. } => format!("floods the others with {}, {rate} per second", word(with)),
+            Fault::Congest { accounts, price } => {
+                format!(
+                    "congests {} at {price} micro-lamports per compute unit",
+                    accounts.join(", ")
+                )
+            }
             Fault::Skew { ms } => format!("has a clock that is off by {ms:+} ms"),
             Fault::SlowDisk { ms } => format!("has a slow disk: {ms} ms per write"),
             Fault::SlowCpu { factor } => format!("has a slow CPU: its work takes {factor} times as long"),
@@ -239,6 +261,9 @@ impl fmt::Display for NodeFault {
                 } else {
                     Ok(())
                 }
+            }
+            Fault::Congest { accounts, price } => {
+                write!(f, "congest {} --from={node} --price={price}", listed(accounts))
             }
             Fault::Skew { ms } => write!(f, "skew {node} {ms:+}"),
             Fault::SlowDisk { ms } => write!(f, "slow-disk {node} {ms}"),

@@ -1,7 +1,7 @@
 //! Faults of the links between nodes.
 
 use crate::{
-    Flow, LinkFaults, Refusal,
+    Direction, FEED, FaultCommand, Flow, LinkFaults, OuterLinkOrder, Refusal,
     notation::{self, listed, word},
     refuse,
 };
@@ -32,26 +32,7 @@ impl Link {
 
 impl fmt::Display for Link {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let LinkFaults {
-            block,
-            loss_percent,
-            delay_ms,
-            jitter_ms,
-            duplicate_percent,
-            rate_kbit,
-        } = self.treatment;
-        write!(f, "{} to {}:", self.from, self.to)?;
-        let facts = [
-            block.then(|| "blocked".to_owned()),
-            (loss_percent > 0.0).then(|| format!("loses {loss_percent} %")),
-            (delay_ms > 0).then(|| format!("{delay_ms} ms late")),
-            (jitter_ms > 0).then(|| format!("up to {jitter_ms} ms jitter")),
-            (duplicate_percent > 0.0).then(|| format!("duplicates {duplicate_percent} %")),
-            rate_kbit.map(|rate| format!("{rate} kbit/s")),
-        ];
-        for (place, fact) in facts.into_iter().flatten().enumerate() {
-            write!(f, "{} {fact}", if place > 0 { "," } else { "" })?;
-        }
+        write!(f, "{} to {}: {}", self.from, self.to, self.treatment.in_words())?;
         if !self.protocols.is_empty() {
             let names: Vec<String> = self
                 .protocols
@@ -76,6 +57,15 @@ impl FromStr for End {
             .then(|| notation::node(text))
             .transpose()
             .map(Self)
+    }
+}
+
+impl fmt::Display for End {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Some(node) => node.fmt(f),
+            None => f.write_str("all"),
+        }
     }
 }
 
@@ -144,28 +134,66 @@ impl LinkOrder {
 
 impl fmt::Display for LinkOrder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let end = |end: End| end.0.map_or_else(|| "all".to_owned(), |node| node.to_string());
-        write!(f, "link {} {}", end(self.ends.0), end(self.ends.1))?;
-        let LinkFaults {
-            block,
-            loss_percent,
-            delay_ms,
-            jitter_ms,
-            duplicate_percent,
-            rate_kbit,
-        } = self.treatment;
+        write!(f, "link {} {}", self.ends.0, self.ends.1)?;
+        if self.one_way {
+            f.write_str(" --one-way")?;
+        }
+        self.treatment.write_flags(f)?;
+        if !self.protocols.is_empty() {
+            write!(f, " --protocol={}", listed(self.protocols.iter().map(word)))?;
+        }
+        Ok(())
+    }
+}
+
+impl LinkFaults {
+    /// What happens to the traffic, as text for people.
+    pub(crate) fn in_words(&self) -> String {
+        let facts = [
+            self.block.then(|| "blocked".to_owned()),
+            (self.loss_percent > 0.0).then(|| format!("loses {} %", self.loss_percent)),
+            (self.delay_ms > 0).then(|| format!("{} ms late", self.delay_ms)),
+            (self.jitter_ms > 0).then(|| format!("up to {} ms jitter", self.jitter_ms)),
+            (self.duplicate_percent > 0.0).then(|| format!("duplicates {} %", self.duplicate_percent)),
+            self.rate_kbit.map(|rate| format!("{rate} kbit/s")),
+        ];
+        facts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    }
+
+    /// Writes the flags of `link` that ask for these faults, each after a space.
+    pub(crate) fn write_flags(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let number = |name, number: f64| (number != 0.0).then(|| format!("{name}={number}"));
         let flags = [
-            self.one_way.then(|| "one-way".to_owned()),
-            block.then(|| "block".to_owned()),
-            number("loss", loss_percent),
-            number("delay", delay_ms.into()),
-            number("jitter", jitter_ms.into()),
-            number("duplicate", duplicate_percent),
-            rate_kbit.map(|rate| format!("rate={rate}")),
-            (!self.protocols.is_empty()).then(|| format!("protocol={}", listed(self.protocols.iter().map(word)))),
+            self.block.then(|| "block".to_owned()),
+            number("loss", self.loss_percent),
+            number("delay", self.delay_ms.into()),
+            number("jitter", self.jitter_ms.into()),
+            number("duplicate", self.duplicate_percent),
+            self.rate_kbit.map(|rate| format!("rate={rate}")),
         ];
         flags.iter().flatten().try_for_each(|flag| write!(f, " --{flag}"))
+    }
+}
+
+/// What an argument of `link` names.
+#[derive(Clone)]
+enum Party {
+    Nodes(End),
+    /// A client, or the feed.
+    Outside(String),
+}
+
+impl FromStr for Party {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text.eq_ignore_ascii_case(FEED) {
+            return Ok(Self::Outside(FEED.to_owned()));
+        }
+        match notation::client(text) {
+            Ok(name) => Ok(Self::Outside(name)),
+            Err(_) => text.parse().map(Self::Nodes),
+        }
     }
 }
 
@@ -173,20 +201,25 @@ impl fmt::Display for LinkOrder {
 #[derive(Args)]
 #[command(after_help = "\
 Loss, delay, jitter, duplication and rate limits apply to packets (gossip, Turbine, repair, votes, transactions). Bulk
-sync runs over TCP and is only affected by --block, which closes its connections. JSON-RPC and metrics are never
-affected. For each protocol, the latest command for a link replaces earlier ones.
+sync runs over TCP and is only affected by --block, which closes its connections. For each protocol, the latest
+command for a link replaces earlier ones.
+
+One end may be a client from `sundog localnet client`, whose TPU and RPC traffic is then affected, or `feed`, the
+receivers of --shred-receiver-address. `all` means the nodes only.
 
 Examples:
   sundog localnet link 0 1 --loss 10 --delay 50 --jitter 20
   sundog localnet link all all --delay 80 --for 30s
   sundog localnet link 0 2 --one-way --block --protocol turbine,repair
+  sundog localnet link bot 2 --delay 120 --loss 5
+  sundog localnet link feed all --loss 10 --duplicate 5
   sundog localnet link 0 1                                        (back to normal)")]
 pub(crate) struct LinkArgs {
-    /// One node: 0, node-0, or all.
-    from: End,
-    /// The other node, or all.
-    to: End,
-    /// Affect only what the first node sends to the second.
+    /// One node: 0, node-0, or all; or a client's name, or feed.
+    from: Party,
+    /// The other end.
+    to: Party,
+    /// Affect only what the first end sends to the second.
     #[arg(long)]
     one_way: bool,
     /// Affect only these protocols; bulk sync, over TCP, can only be blocked.
@@ -213,7 +246,7 @@ pub(crate) struct LinkArgs {
 }
 
 impl LinkArgs {
-    pub(crate) fn order(&self) -> LinkOrder {
+    pub(crate) fn command(self) -> Result<FaultCommand, String> {
         let treatment = LinkFaults {
             block: self.block,
             loss_percent: self.loss,
@@ -222,12 +255,33 @@ impl LinkArgs {
             duplicate_percent: self.duplicate,
             rate_kbit: self.rate,
         };
-        let (ends, one_way) = ((self.from, self.to), self.one_way);
-        LinkOrder {
-            ends,
-            one_way,
-            protocols: self.protocol.clone(),
-            treatment,
+
+        let (name, nodes, direction) = match (self.from, self.to) {
+            (Party::Nodes(from), Party::Nodes(to)) => {
+                return Ok(FaultCommand::Link(LinkOrder {
+                    ends: (from, to),
+                    one_way: self.one_way,
+                    protocols: self.protocol,
+                    treatment,
+                }));
+            }
+            (Party::Outside(name), Party::Nodes(nodes)) => (name, nodes, Direction::ToNode),
+            (Party::Nodes(nodes), Party::Outside(name)) => (name, nodes, Direction::FromNode),
+            (Party::Outside(_), Party::Outside(_)) => {
+                return Err("one end of a link must be a node, such as 2 or node-2, or all".to_owned());
+            }
+        };
+        if !self.protocol.is_empty() {
+            return Err(format!(
+                "--protocol is for links between nodes; omit it to affect all traffic of `{name}`"
+            ));
         }
+
+        Ok(FaultCommand::OuterLink(OuterLinkOrder {
+            name,
+            nodes,
+            direction: if self.one_way { Some(direction) } else { None },
+            treatment,
+        }))
     }
 }

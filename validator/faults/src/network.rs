@@ -1,8 +1,8 @@
 //! The faults set on purpose in a cluster, and the rules that each node must follow for them.
 
 use crate::{
-    Act, Fault, FaultCommand, File, Flow, Link, LinkFaults, NodeFault, NodeFaults, PeerRules, Refusal, Region, Rules,
-    refuse, status,
+    Act, Direction, FEED, Fault, FaultCommand, File, Flow, Link, LinkFaults, NodeFault, NodeFaults, OuterLink,
+    PeerRules, Refusal, Region, Rules, refuse, status,
 };
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -15,6 +15,9 @@ pub struct Network {
     pub groups: Vec<Vec<usize>>,
     /// Links on which traffic is treated.
     pub links: Vec<Link>,
+    /// Links of clients and of the shred feed on which traffic is treated.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub outer_links: Vec<OuterLink>,
     /// Nodes whose processes are halted.
     pub paused: Vec<usize>,
     /// What single nodes do wrong: at most one fault of a kind for each.
@@ -53,6 +56,16 @@ impl Network {
                 order.check()?;
                 order.links(nodes).for_each(|link| self.treat(link));
             }
+            FaultCommand::OuterLink(order) => {
+                order.check()?;
+                for link in order.links(nodes) {
+                    self.outer_links
+                        .retain(|old| !old.is_on(&link.name, link.node, link.direction));
+                    if link.treatment != LinkFaults::default() {
+                        self.outer_links.push(link);
+                    }
+                }
+            }
             FaultCommand::Fault(new) => {
                 new.check(nodes)?;
                 self.faults.retain(|old| !new.replaces(old));
@@ -82,6 +95,10 @@ impl Network {
                     }
                 }
             }
+            FaultCommand::OuterLink(order) => {
+                let ended = order.links(nodes);
+                self.outer_links.retain(|link| !ended.contains(link));
+            }
             FaultCommand::Fault(fault) => self.faults.retain(|other| other != fault),
             _ => {}
         }
@@ -94,6 +111,13 @@ impl Network {
             .iter()
             .find(|link| (link.from, link.to) == (from, to) && link.carries(flow))
             .map(|link| link.treatment)
+    }
+
+    /// What is done to one direction of the link between a node and a client or the feed.
+    #[must_use]
+    pub fn outer_treatment(&self, name: &str, node: usize, direction: Direction) -> Option<LinkFaults> {
+        let link = self.outer_links.iter().find(|link| link.is_on(name, node, direction))?;
+        Some(link.treatment)
     }
 
     /// Whether a node has this fault.
@@ -170,6 +194,7 @@ impl Network {
     fn heal(&mut self) {
         self.groups.clear();
         self.links.clear();
+        self.outer_links.clear();
         self.faults.clear();
     }
 
@@ -230,6 +255,7 @@ impl Network {
         Rules {
             order,
             peers,
+            feed: self.outer_treatment(FEED, node, Direction::FromNode),
             conduct: self.conduct(node, endpoints.iter().map(|place| place.identity.clone())),
         }
     }
@@ -243,12 +269,13 @@ impl Network {
             fault: link.to_string().split_once(": ").unwrap_or_default().1.to_owned(),
         };
         let groups = (0..nodes).filter_map(|node| self.group_of(node)).collect();
+        let outer_links = self.outer_links.iter().map(|link| format!("link {link}"));
         status::Network {
             groups,
             links: self.links.iter().map(link).collect(),
             paused: self.paused.clone(),
             down,
-            faults: self.faults.iter().map(NodeFault::sentence).collect(),
+            faults: self.faults.iter().map(NodeFault::sentence).chain(outer_links).collect(),
             locations: Vec::new(),
         }
     }

@@ -2,6 +2,9 @@
 
 use crate::{Refusal, refuse};
 use std::{fmt, str::FromStr, time::Duration};
+use sundog_types::Pubkey;
+
+const CLIENT_NAME_MAX: usize = 32;
 
 /// A node: `2`, or `node-2` as `status` prints it.
 pub fn node(text: &str) -> Result<usize, String> {
@@ -12,6 +15,35 @@ pub fn node(text: &str) -> Result<usize, String> {
     number
         .parse()
         .map_err(|_| format!("`{text}` is not a node; use its number or name, such as 2 or node-2"))
+}
+
+/// An account's address, in base58.
+pub(crate) fn address(text: &str) -> Result<String, &'static str> {
+    let address: Pubkey = text
+        .trim()
+        .parse()
+        .map_err(|_| "expected an account's address in base58")?;
+    Ok(address.to_string())
+}
+
+/// The name of a client that has a place in the network.
+pub fn client(text: &str) -> Result<String, String> {
+    let name = text.trim().to_ascii_lowercase();
+    let is_word = name.starts_with(|first: char| first.is_ascii_alphabetic())
+        && name
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter));
+    if !is_word || name.len() > CLIENT_NAME_MAX {
+        return Err(format!(
+            "a name starts with a letter, and has up to {CLIENT_NAME_MAX} letters, digits, `-` and `_`"
+        ));
+    }
+    if name.starts_with("node") || name == "all" || name == crate::FEED {
+        return Err(format!(
+            "`link` would not take `{name}` for a client; choose another name"
+        ));
+    }
+    Ok(name)
 }
 
 /// Groups of nodes: `0,1 2`, with or without spaces after the commas, or `0,1 | 2`, as `status` prints them.

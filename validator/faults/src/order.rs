@@ -45,7 +45,7 @@ enum Other {
         #[arg(required = true, value_name = "GROUP")]
         groups: Vec<String>,
     },
-    /// Block, drop, delay, duplicate or throttle traffic between two nodes. With no options, restore the link.
+    /// Block, drop, delay, duplicate or throttle traffic on a link. With no options, restore the link.
     Link(LinkArgs),
 }
 
@@ -56,7 +56,7 @@ fn complete(verb: Command) -> Command {
         .value_parser(notation::node)
         .help("Which node: 2 or node-2");
     let verb = match verb.get_name() {
-        "flood" => verb.arg(node.long("from").default_value("0")),
+        "flood" | "congest" => verb.arg(node.long("from").default_value("0")),
         name if Other::has_subcommand(name) => verb,
         _ => verb.arg(node.index(1).required(true)),
     };
@@ -101,7 +101,7 @@ impl FromArgMatches for Order {
                 Other::Restart { hard_fork, .. } => FaultCommand::HardFork(hard_fork.flatten()),
                 Other::Partition { groups } => FaultCommand::Partition(notation::groups(&groups).map_err(invalid)?),
                 Other::Heal => FaultCommand::Heal,
-                Other::Link(link) => FaultCommand::Link(link.order()),
+                Other::Link(link) => link.command().map_err(invalid)?,
                 Other::Add { region } => FaultCommand::Add(region),
             }
         } else if Fault::has_subcommand(name) {

@@ -125,6 +125,9 @@ pub struct Rules {
     pub order: u64,
     /// The peers whose packets are affected.
     pub peers: Vec<PeerRules>,
+    /// What is done to the shreds that are copied to the receivers of its shred feed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub feed: Option<LinkFaults>,
     /// The faults of the node itself.
     #[serde(default)]
     pub conduct: NodeFaults,
@@ -197,6 +200,7 @@ impl Rules {
         self.peers
             .iter()
             .flat_map(|peer| peer.outbound.values())
+            .chain(&self.feed)
             .try_for_each(LinkFaults::validate)
     }
 }

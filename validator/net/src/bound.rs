@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
+use sundog_gulfstream::TpuRules;
 use sundog_types::peer::Addresses;
 
 /// Where a validator listens: written to `addresses.json` beside its ledger once every socket is bound.
@@ -13,7 +14,7 @@ pub struct Bound {
     pub tvu: SocketAddr,
     /// Shreds, QUIC.
     pub tvu_quic: SocketAddr,
-    /// Transactions, UDP.
+    /// Transactions, UDP. Under Agave's rules: forwarded transactions, QUIC.
     pub tpu: SocketAddr,
     /// Transactions, QUIC.
     pub tpu_quic: SocketAddr,
@@ -69,9 +70,9 @@ impl Bound {
 
     /// What a validator advertises: everything that it binds, at the address where others reach it.
     #[must_use]
-    pub fn advertised(&self, ip: IpAddr) -> Addresses {
+    pub fn advertised(&self, ip: IpAddr, rules: TpuRules) -> Addresses {
         let at = |bound: SocketAddr| Some(SocketAddr::new(ip, bound.port()));
-        Addresses {
+        let open = Addresses {
             gossip: at(self.gossip),
             tvu: at(self.tvu),
             tvu_quic: at(self.tvu_quic),
@@ -86,6 +87,16 @@ impl Bound {
             serve_repair_quic: at(self.tvu_quic),
             rpc: at(self.rpc),
             rpc_pubsub: at(self.websocket),
+        };
+
+        match rules {
+            TpuRules::Open => open,
+            TpuRules::Agave { .. } => Addresses {
+                tpu: None,
+                tpu_forwards: None,
+                tpu_forwards_quic: at(self.tpu),
+                ..open
+            },
         }
     }
 }

@@ -27,7 +27,7 @@ pub trait Inbox: Send + Sync {
     /// Takes offers and rejections of bundles, or drops them if too many wait.
     fn bundle_messages(&self, source: Source, messages: Vec<Bytes>);
 
-    /// The minimum time per transaction, for all clients together. Its inverse is the rate at which the TPU reads them.
+    /// The minimum time per transaction, for all unstaked senders together. Its inverse is the rate at which the TPU reads them.
     fn client_interval(&self) -> std::time::Duration;
 
     /// Takes what bulk sync received, in the order of the calls, once there is room. False if the node has ended.
@@ -39,9 +39,11 @@ pub trait Inbox: Send + Sync {
 pub struct PeerStake {
     /// Whether gossip knows it as a node.
     pub known: bool,
+    /// The port of the TPU that gossip lists for it. A Sundog node forwards from that port.
+    pub tpu_port: Option<u16>,
     /// The stake behind it, in lamports.
     pub stake: u64,
-    /// The stake behind all nodes that gossip knows, in lamports.
+    /// The stake behind all identities, in lamports.
     pub total: u64,
 }
 

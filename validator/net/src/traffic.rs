@@ -46,6 +46,8 @@ sundog_types::reasons! {
         AlpenglowQuicIn = "alpenglow quic in",
         /// Alpenglow votes and certificates sent.
         AlpenglowQuicOut = "alpenglow quic out",
+        /// Copies of shreds sent to the receivers of a shred feed.
+        FeedUdpOut = "shred_feed udp out",
     }
 }
 
@@ -71,7 +73,11 @@ impl TrafficKind {
     pub(crate) const fn flow(self) -> Flow {
         match self {
             Self::GossipUdpIn | Self::GossipUdpOut => Flow::Gossip,
-            Self::TurbineQuicIn | Self::TurbineQuicOut | Self::TurbineUdpIn | Self::TurbineUdpOut => Flow::Turbine,
+            Self::TurbineQuicIn
+            | Self::TurbineQuicOut
+            | Self::TurbineUdpIn
+            | Self::TurbineUdpOut
+            | Self::FeedUdpOut => Flow::Turbine,
             Self::RepairUdpIn | Self::RepairUdpOut | Self::ServeRepairUdpIn | Self::ServeRepairUdpOut => Flow::Repair,
             Self::TpuUdpIn | Self::TpuUdpOut | Self::TpuQuicIn | Self::TpuQuicOut => Flow::Transactions,
             Self::VoteUdpIn | Self::VoteUdpOut | Self::AlpenglowQuicIn | Self::AlpenglowQuicOut => Flow::Votes,
@@ -89,6 +95,10 @@ sundog_types::reasons! {
         ConnectionOfAddress = "connection_of_address",
         /// A connection beyond those that one identity may have.
         ConnectionOfIdentity = "connection_of_identity",
+        /// A connection to the TPU from an IP address that connects too often, under Agave's rules.
+        ConnectionRate = "connection_rate",
+        /// A connection without stake, to a TPU port that takes none.
+        Unstaked = "unstaked",
         /// A connection whose handshake failed or took too long.
         Handshake = "handshake",
         /// A connection whose certificate names no identity.

@@ -36,12 +36,12 @@ use bytes::Bytes;
 use solana_keypair::Keypair;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_gossip::{Contact, Gossip, GossipConfig, KnownPeer, PacketLimits, table::Limits};
-use sundog_gulfstream::{Gulfstream, GulfstreamConfig};
+use sundog_gulfstream::{Gulfstream, GulfstreamConfig, TpuRules};
 use sundog_ledger::{Ledger, LedgerError, Restarts, SingleShreds, SlotMeta};
 use sundog_poh::RecorderConfig;
 use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
 use sundog_turbine::{
-    ShredSource, Turbine, TurbineConfig, Versions,
+    Mirrors, ShredSource, Turbine, TurbineConfig, Versions,
     repair::wire::ANCESTORS_MAX,
     sync::{BulkSync, Role, SyncConfig},
 };
@@ -99,6 +99,10 @@ pub struct Boot {
     pub timing: Timing,
     /// Whether it leads although none of its votes has landed.
     pub leads_without_vote: bool,
+    /// How its TPU treats clients.
+    pub tpu_rules: TpuRules,
+    /// Which shreds it copies to receivers outside the cluster.
+    pub mirrors: Mirrors,
     /// Seeds every random choice of the node.
     pub seed: [u8; 32],
 }
@@ -227,6 +231,7 @@ impl Boot {
             self.seed_for(b"turbine"),
         );
         turbine.set_versions(versions.clone());
+        turbine.set_mirrors(self.mirrors);
 
         let sync_config = self.sync_config(shred_version, genesis_hash).validate()?;
         let mut sync = BulkSync::new(sync_config, identity, self.seed_for(b"sync"));
@@ -235,6 +240,7 @@ impl Boot {
         let gulfstream = GulfstreamConfig {
             slot: self.genesis.slot_duration(),
             forwarding: config.policies.network.forwarding,
+            rules: self.tpu_rules,
             ..GulfstreamConfig::default()
         };
         let block_id = last_set_root(&ledger, &root)?;

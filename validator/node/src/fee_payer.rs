@@ -4,18 +4,22 @@ use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use sundog_runtime::Bank;
 
-/// The error's text with the fee payer and what it lacks. `None` if the error has another cause, or if the payer's
-/// balance in this bank does not account for it.
-#[must_use]
-pub fn fee_payer_problem(bank: &Bank, transaction: &VersionedTransaction, error: &TransactionError) -> Option<String> {
-    let is_about_payer = matches!(
+/// Whether an error says that the fee payer cannot pay.
+pub(crate) const fn is_about_payer(error: &TransactionError) -> bool {
+    matches!(
         error,
         TransactionError::AccountNotFound
             | TransactionError::InsufficientFundsForFee
             | TransactionError::InsufficientFundsForRent { account_index: 0 }
             | TransactionError::InvalidAccountForFee
-    );
-    if !is_about_payer {
+    )
+}
+
+/// The error's text with the fee payer and what it lacks. `None` if the error has another cause, or if the payer's
+/// balance in this bank does not account for it.
+#[must_use]
+pub fn fee_payer_problem(bank: &Bank, transaction: &VersionedTransaction, error: &TransactionError) -> Option<String> {
+    if !is_about_payer(error) {
         return None;
     }
 

@@ -74,6 +74,8 @@ pub(crate) fn boot(rules: GenesisRules, stakes: &[u64], change: impl FnOnce(&mut
         health_distance_slots: 32,
         timing: Timing::default(),
         leads_without_vote: false,
+        tpu_rules: sundog_gulfstream::TpuRules::Open,
+        mirrors: Default::default(),
         seed: [7; 32],
     };
     (boot, keys)

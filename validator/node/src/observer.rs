@@ -95,7 +95,7 @@ impl Observer {
                 let dropped = |mark: &Mark| {
                     let signature = *mark.lost()?;
                     let why = match &mark.step {
-                        Step::Rejected(why) => why.to_string(),
+                        Step::Rejected(_, why) => why.to_string(),
                         Step::Dropped(why) => why.words().to_owned(),
                         _ => return None,
                     };

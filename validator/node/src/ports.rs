@@ -12,6 +12,7 @@ use sundog_ledger::FrozenBlock;
 use sundog_poh::{RecorderEffect, RecorderInput};
 use sundog_types::{
     Hash, Pubkey, Signature, Slot,
+    entry::DeshreddedBatch,
     peer::Socket,
     shred::{Parsed, Shred},
     store::Batch,
@@ -98,6 +99,13 @@ pub enum Effect {
         shred: Bytes,
         priority: sundog_turbine::backlog::Priority,
     },
+    /// Copy a shred to the receivers of a shred feed.
+    MirrorShred {
+        shred: Bytes,
+        kind: sundog_turbine::MirrorKind,
+    },
+    /// Tell subscribers that shreds have formed an entry batch. It has not been executed, and may be invalid.
+    Deshredded(DeshreddedBatch),
     /// Send transactions to a peer, each on a QUIC stream of its own.
     SendTransactions {
         to: Pubkey,

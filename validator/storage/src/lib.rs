@@ -31,6 +31,7 @@ pub mod queued;
 pub mod rooted;
 mod segments;
 pub mod snapshots;
+pub mod stake_overrides;
 pub mod store;
 pub mod text;
 pub mod tower_file;

@@ -55,6 +55,8 @@ pub struct NodeChain {
     journal: watch::Sender<Journal>,
     /// The node's events that are not in the journal yet.
     unread: Option<Arc<tokio::sync::Mutex<broadcast::Receiver<News>>>>,
+    /// The node's entry batches, before they are executed.
+    batches: Option<broadcast::Sender<sundog_types::entry::DeshreddedBatch>>,
 
     faucet: Option<Arc<Faucet>>,
     remote_faucet: Option<String>,
@@ -110,6 +112,7 @@ impl NodeChain {
             dashboard: Arc::default(),
             journal: watch::Sender::new(Journal::new(root)),
             unread: None,
+            batches: None,
             faucet,
             remote_faucet: None,
             signs_any_airdrop: false,
@@ -125,6 +128,7 @@ impl NodeChain {
     pub fn with_feed(self, feed: &Feed) -> Self {
         Self {
             unread: Some(Arc::new(feed.subscribe().into())),
+            batches: Some(feed.batches()),
             ..self
         }
     }

@@ -18,8 +18,11 @@ use sundog_server::{
     limited_listener::LimitedListener,
 };
 use sundog_storage::rooted::readable;
-use sundog_types::{Hash, Pubkey, Slot};
-use tokio::sync::broadcast::error::{RecvError, TryRecvError};
+use sundog_types::{Hash, Pubkey, Slot, entry::DeshreddedBatch};
+use tokio::sync::broadcast::{
+    self,
+    error::{RecvError, TryRecvError},
+};
 
 /// Copies the node's events into the journal until the node stops. It needs [`NodeChain::with_feed`].
 pub async fn journal_feed(chain: Arc<NodeChain>, grpc_clients: Option<Arc<ConnectionLimit>>) {
@@ -121,6 +124,10 @@ impl Source for NodeChain {
 
     fn timeline(&self) -> Arc<Timeline> {
         view::timeline(&self.view())
+    }
+
+    fn subscribe_to_batches(&self) -> Option<broadcast::Receiver<DeshreddedBatch>> {
+        Some(self.batches.as_ref()?.subscribe())
     }
 
     fn genesis_hash(&self) -> Option<Hash> {

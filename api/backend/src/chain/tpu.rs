@@ -56,7 +56,7 @@ pub fn start(chain: &Arc<NodeChain>, arrivals: flume::Receiver<TpuBatch>) -> io:
 /// Passes on the packets that need nothing from the source. Imports are among them, so this must never wait.
 fn screen(chain: &NodeChain, TpuBatch { kind, source, packets }: TpuBatch, hold: &flume::Sender<Held>) {
     // A node that forwards has seen its imports confirmed, perhaps a moment before we do.
-    let commitment = if matches!(source, Source::Forwarded(_)) {
+    let commitment = if source.is_forwarded() {
         Commitment::Processed
     } else {
         Commitment::Confirmed

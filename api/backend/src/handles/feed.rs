@@ -8,11 +8,13 @@ use std::sync::{
 use sundog_node::Event;
 use sundog_rpc::ChainEvent;
 use sundog_server::websocket::{Notice, Publisher};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, entry::DeshreddedBatch};
 use tokio::sync::broadcast;
 
 /// Events kept for a slow subscriber before it misses some.
 const EVENTS_MAX: usize = 4_096;
+/// Entry batches kept for a slow `SubscribeDeshred` stream before it ends: about 30 MB.
+const BATCHES_MAX: usize = 1_024;
 
 /// What a subscriber is told.
 #[derive(Clone, Debug)]
@@ -29,6 +31,7 @@ pub enum News {
 pub struct Feed {
     pub identity: Pubkey,
     news: broadcast::Sender<News>,
+    batches: broadcast::Sender<DeshreddedBatch>,
     new_view: Arc<NewView>,
     closed: Arc<AtomicBool>,
     closing: Arc<tokio::sync::Notify>,
@@ -40,6 +43,7 @@ impl Feed {
         Self {
             identity,
             news: broadcast::Sender::new(EVENTS_MAX),
+            batches: broadcast::Sender::new(BATCHES_MAX),
             new_view: Arc::default(),
             closed: Arc::default(),
             closing: Arc::default(),
@@ -78,6 +82,16 @@ impl Feed {
         if self.news.receiver_count() > 0 {
             let _ = self.news.send(News::Moved);
         }
+    }
+
+    /// Hands an entry batch to the streams of transactions that are not executed yet.
+    pub fn deshredded(&self, batch: DeshreddedBatch) {
+        let _ = self.batches.send(batch);
+    }
+
+    /// The channel of [`Self::deshredded`].
+    pub(crate) fn batches(&self) -> broadcast::Sender<DeshreddedBatch> {
+        self.batches.clone()
     }
 
     /// Closes all WebSockets.

@@ -22,4 +22,5 @@ pub mod new_view;
 pub mod notes;
 pub mod policies;
 pub mod readiness;
+pub mod recent_marks;
 pub mod shell;

@@ -1,10 +1,7 @@
 //! Recent events and transaction steps, for the dashboard and `sundog trace`. The node writes them without ever blocking.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex},
-};
-use sundog_gulfstream::Mark;
+use crate::handles::recent_marks::RecentMarks;
+use std::sync::{Arc, Mutex};
 use sundog_node::{Effect, Observer};
 use sundog_os::{clock::unix_ms, usage::Gauge};
 use sundog_reports::telemetry::{About, Failures, Journal, Note};
@@ -12,15 +9,13 @@ use sundog_types::Pubkey;
 
 /// The most events that are kept: about three minutes of a three-node cluster, in half a megabyte.
 const NOTES_MAX: usize = 4_096;
-/// The most transaction steps that are kept, in 7 MB. A transaction has three or four. The oldest are evicted.
-const MARKS_MAX: usize = 1 << 17;
 
 /// A node's recent history.
 pub struct Notes {
     /// Events, such as blocks and votes.
     pub journal: Journal,
-    /// The steps of transactions through Gulf Stream, oldest first.
-    pub marks: VecDeque<Mark>,
+    /// The steps of transactions through Gulf Stream.
+    pub marks: RecentMarks,
     /// Transactions that were rejected, dropped, or failed in a block.
     pub failures: Failures,
     /// Measures the process's CPU and memory when the dashboard asks.
@@ -38,7 +33,7 @@ impl Default for Notes {
         );
         Self {
             journal,
-            marks: VecDeque::new(),
+            marks: RecentMarks::default(),
             failures: Failures::default(),
             gauge: Gauge::default(),
         }
@@ -49,7 +44,7 @@ impl Default for Notes {
 pub struct NoteWriter {
     observer: Observer,
     notes: Vec<Note>,
-    marks: Vec<Mark>,
+    marks: RecentMarks,
     failures: Failures,
     kept: Arc<Mutex<Notes>>,
 }
@@ -61,7 +56,7 @@ impl NoteWriter {
         Self {
             observer: Observer::new(identity),
             notes: Vec::new(),
-            marks: Vec::new(),
+            marks: RecentMarks::default(),
             failures: Failures::default(),
             kept,
         }
@@ -76,8 +71,7 @@ impl NoteWriter {
         }
 
         let Effect::Publish(view) = effect else { return };
-        self.marks
-            .extend(view.marks.iter().take(MARKS_MAX - self.marks.len()).cloned());
+        self.marks.extend(view.marks.iter().cloned());
 
         // If a request holds the lock, try again at the next view.
         let Ok(mut kept) = self.kept.try_lock() else { return };
@@ -85,12 +79,7 @@ impl NoteWriter {
         for note in self.notes.drain(..) {
             kept.journal.push(note);
         }
-        for mark in std::mem::take(&mut self.marks) {
-            if kept.marks.len() == MARKS_MAX {
-                kept.marks.pop_front();
-            }
-            kept.marks.push_back(mark);
-        }
+        kept.marks.extend(self.marks.take());
     }
 }
 
@@ -120,16 +109,12 @@ mod tests {
             note_writer.see(0, &Effect::Event(Event::CaughtUp { slot: Slot::ZERO }));
             note_writer.see(0, &publish);
         }
-        assert_eq!(
-            (note_writer.notes.len(), note_writer.marks.len()),
-            (NOTES_MAX, MARKS_MAX)
-        );
+        assert_eq!(note_writer.notes.len(), NOTES_MAX);
+        assert!(note_writer.marks.has_evicted());
         drop(reader);
         (0..2).for_each(|_| note_writer.see(0, &publish));
         let kept = lock(&kept);
-        assert_eq!(
-            (kept.journal.since(0).notes.len(), kept.marks.len()),
-            (NOTES_MAX, MARKS_MAX)
-        );
+        assert_eq!(kept.journal.since(0).notes.len(), NOTES_MAX);
+        assert!(kept.marks.has_evicted() && note_writer.marks.bytes() == 0);
     }
 }

@@ -144,6 +144,7 @@ async fn respond(
     })));
     let mut request = request.map(|body| metered(body, call.clone()));
     request.extensions_mut().insert(call.clone());
+    request.extensions_mut().insert(Arc::clone(&peer));
     let handled = timeout(REQUEST_TIMEOUT, TowerToHyperService::new(routes).call(request)).await;
     let Ok(mut response) = handled.map_err(|_| Status::deadline_exceeded("the request took too long to arrive"))?;
     let subscription = call.state().subscription.take();

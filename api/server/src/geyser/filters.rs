@@ -2,6 +2,8 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use solana_account::ReadableAccount as _;
+use solana_message::v0::LoadedAddresses;
+use solana_transaction::versioned::VersionedTransaction;
 use spl_token_2022_interface::{generic_token_account::GenericTokenAccount as _, state::Account as TokenAccount};
 use std::{collections::BTreeSet, ops::Range};
 use sundog_rpc::Commitment;
@@ -97,7 +99,7 @@ impl Filters {
     }
 }
 
-fn named<A, T>(
+pub(crate) fn named<A, T>(
     asked: impl IntoIterator<Item = (String, A)>,
     read: fn(A) -> Result<T, String>,
 ) -> Result<Named<T>, String> {
@@ -246,9 +248,7 @@ pub(crate) struct TransactionFilter {
     vote: Option<bool>,
     failed: Option<bool>,
     signature: Option<Signature>,
-    included: Addresses,
-    excluded: BTreeSet<Pubkey>,
-    required: BTreeSet<Pubkey>,
+    accounts: AccountConditions,
     token_owners: Option<TokenOwners>,
 }
 
@@ -260,9 +260,11 @@ impl TransactionFilter {
             vote: asked.vote,
             failed: asked.failed,
             signature: signature.map_err(|_| "its signature is not a valid base58 signature")?,
-            included: Addresses::new(&asked.account_include, asked.cuckoo_account_include.as_ref())?,
-            excluded: addresses(&asked.account_exclude)?,
-            required: addresses(&asked.account_required)?,
+            accounts: AccountConditions {
+                included: Addresses::new(&asked.account_include, asked.cuckoo_account_include.as_ref())?,
+                excluded: addresses(&asked.account_exclude)?,
+                required: addresses(&asked.account_required)?,
+            },
             token_owners: token_owners.map_err(|_| "token_accounts must be 0 or 1")?,
         })
     }
@@ -284,12 +286,52 @@ impl TransactionFilter {
             .is_none_or(|wanted| wanted == is_simple_vote(&executed.transaction))
             && self.failed.is_none_or(|wanted| wanted == executed.meta.status.is_err())
             && self.signature.is_none_or(|wanted| wanted == executed.signature())
-            && named().any(|address| self.included.has(address))
+            && self.accounts.are_met_by(named)
+    }
+}
+
+/// The accounts that a transaction must use, and those that it must not.
+struct AccountConditions {
+    included: Addresses,
+    excluded: BTreeSet<Pubkey>,
+    required: BTreeSet<Pubkey>,
+}
+
+impl AccountConditions {
+    fn are_met_by<'a, I: Iterator<Item = &'a Pubkey>>(&self, named: impl Fn() -> I) -> bool {
+        named().any(|address| self.included.has(address))
             && !named().any(|address| self.excluded.contains(address))
             && self
                 .required
                 .iter()
                 .all(|required| named().any(|address| address == required))
+    }
+}
+
+/// A filter of `SubscribeDeshred`, whose transactions have no status yet.
+pub(crate) struct DeshredFilter {
+    vote: Option<bool>,
+    accounts: AccountConditions,
+}
+
+impl DeshredFilter {
+    pub(crate) fn new(asked: proto::SubscribeRequestFilterDeshredTransactions) -> Result<Self, String> {
+        Ok(Self {
+            vote: asked.vote,
+            accounts: AccountConditions {
+                included: Addresses::new(&asked.account_include, None)?,
+                excluded: addresses(&asked.account_exclude)?,
+                required: addresses(&asked.account_required)?,
+            },
+        })
+    }
+
+    pub(crate) fn passes(&self, transaction: &VersionedTransaction, loaded: &LoadedAddresses) -> bool {
+        let named = || {
+            let listed = transaction.message.static_account_keys().iter();
+            listed.chain(&loaded.writable).chain(&loaded.readonly)
+        };
+        self.vote.is_none_or(|wanted| wanted == is_simple_vote(transaction)) && self.accounts.are_met_by(named)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use solana_account_decoder::{parse_account_data::SplTokenAdditionalDataV2, parse_token::token_amount_to_ui_amount_v3};
 use solana_message::VersionedMessage;
+use solana_transaction::versioned::VersionedTransaction;
 use sundog_rpc::rewards::CommissionUnit;
 use sundog_types::{
     executed::{ExecutedTransaction, InnerInstructions, Reward, RewardKind, StatusMeta, TokenBalance},
@@ -14,16 +15,19 @@ pub(crate) fn bytes(value: impl AsRef<[u8]>) -> Vec<u8> {
 }
 
 pub(crate) fn transaction(executed: &ExecutedTransaction, index: usize) -> proto::SubscribeUpdateTransactionInfo {
-    let signatures = executed.transaction.signatures.iter().map(bytes).collect();
     proto::SubscribeUpdateTransactionInfo {
         signature: bytes(executed.signature()),
         is_vote: is_simple_vote(&executed.transaction),
-        transaction: Some(proto::Transaction {
-            signatures,
-            message: Some(message(&executed.transaction.message)),
-        }),
+        transaction: Some(signed_message(&executed.transaction)),
         meta: Some(meta(&executed.meta)),
         index: index as u64,
+    }
+}
+
+pub(crate) fn signed_message(transaction: &VersionedTransaction) -> proto::Transaction {
+    proto::Transaction {
+        signatures: transaction.signatures.iter().map(bytes).collect(),
+        message: Some(message(&transaction.message)),
     }
 }
 

@@ -21,6 +21,7 @@
 
 mod batch;
 mod connection;
+mod deshred;
 mod filters;
 mod journal;
 mod messages;

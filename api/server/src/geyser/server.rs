@@ -3,6 +3,7 @@
 use crate::geyser::{
     Connection, Journal, Peer, Source,
     connection::{self, Call},
+    deshred::DeshredStream,
     filters,
     peer::Unscheduled,
     reader::Reader,
@@ -13,13 +14,13 @@ use serde_json::json;
 use std::sync::Arc;
 use sundog_rpc::{BankView, Budget, Purse, budget::BUDGET_BYTES};
 use sundog_types::Slot;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use yellowstone_grpc_proto::{
     geyser::{
         self as proto,
         geyser_server::{Geyser, GeyserServer},
     },
-    prost::Message as _,
+    prost::Message,
     tonic::{
         self, Request, Response, Status, Streaming,
         codec::CompressionEncoding::{Gzip, Zstd},
@@ -93,9 +94,7 @@ impl Calls {
     }
 
     pub(crate) fn open(&self, requests: Messages<proto::SubscribeRequest>) -> Result<Subscription, Status> {
-        let full =
-            |_| Status::resource_exhausted(format!("this node is already serving {STREAMS_MAX} streams; close one"));
-        let permit = Arc::clone(&self.places).try_acquire_owned().map_err(full)?;
+        let permit = self.take_place()?;
         let reader = Reader::new(self.journal.clone(), Arc::clone(&self.source));
         Ok(Subscription {
             reader,
@@ -103,6 +102,24 @@ impl Calls {
             overflow: Arc::clone(&self.overflow),
             permit,
         })
+    }
+
+    pub(crate) fn open_deshred(
+        &self,
+        requests: Messages<proto::SubscribeDeshredRequest>,
+    ) -> Result<DeshredStream, Status> {
+        let permit = self.take_place()?;
+        DeshredStream::new(
+            Reader::new(self.journal.clone(), Arc::clone(&self.source)),
+            requests,
+            permit,
+        )
+    }
+
+    fn take_place(&self) -> Result<OwnedSemaphorePermit, Status> {
+        let full =
+            |_| Status::resource_exhausted(format!("this node is already serving {STREAMS_MAX} streams; close one"));
+        Arc::clone(&self.places).try_acquire_owned().map_err(full)
     }
 
     /// The number by which clients know a ledger slot.
@@ -117,6 +134,21 @@ impl Calls {
     }
 }
 
+/// The state of a call, and its requests, each of which is charged to the memory budget.
+fn charged<T: Message + 'static>(request: Request<Streaming<T>>) -> (Call, Messages<T>) {
+    let call = request
+        .extensions()
+        .get::<Call>()
+        .expect("the connection adds it")
+        .clone();
+    let meter = call.clone();
+    let requests = request.into_inner().map(move |request| {
+        let request = request?;
+        meter.decoded(request.encoded_len()).map(|()| request)
+    });
+    (call, requests.boxed())
+}
+
 #[tonic::async_trait]
 impl Geyser for Calls {
     type SubscribeStream = Messages<proto::SubscribeUpdate>;
@@ -124,27 +156,23 @@ impl Geyser for Calls {
     type SubscribeGossipStream = Messages<proto::SubscribeUpdateGossip>;
 
     async fn subscribe(&self, request: Request<Streaming<proto::SubscribeRequest>>) -> Answer<Self::SubscribeStream> {
-        let call = request
-            .extensions()
-            .get::<Call>()
-            .expect("the connection adds it")
-            .clone();
-        let meter = call.clone();
-        let requests = request.into_inner().map(move |request| {
-            let request = request?;
-            meter.decoded(request.encoded_len()).map(|()| request)
-        });
-        call.respond_with(self.open(requests.boxed())?);
+        let (call, requests) = charged(request);
+        call.respond_with(self.open(requests)?);
         Ok(Response::new(stream::empty().boxed()))
     }
 
     async fn subscribe_deshred(
         &self,
-        _: Request<Streaming<proto::SubscribeDeshredRequest>>,
+        request: Request<Streaming<proto::SubscribeDeshredRequest>>,
     ) -> Answer<Self::SubscribeDeshredStream> {
-        Err(Status::unimplemented(
-            "transactions are streamed once they are executed; use Subscribe",
-        ))
+        let peer = Arc::clone(
+            request
+                .extensions()
+                .get::<Arc<dyn Peer>>()
+                .expect("the connection adds it"),
+        );
+        let (_, requests) = charged(request);
+        Ok(Response::new(self.open_deshred(requests)?.into_updates(peer)))
     }
 
     async fn subscribe_gossip(&self, _: Request<proto::SubscribeGossipRequest>) -> Answer<Self::SubscribeGossipStream> {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_ledger::FrozenBlock;
 use sundog_rpc::{BankView, Commitment};
-use sundog_types::{Hash, Pubkey, Slot};
+use sundog_types::{Hash, Pubkey, Slot, entry::DeshreddedBatch};
+use tokio::sync::broadcast;
 
 /// The node as streams see it, apart from its journal. A level is a commitment level. Calls may wait for the disk.
 pub trait Source: Send + Sync {
@@ -26,6 +27,10 @@ pub trait Source: Send + Sync {
     /// Why they could not be fetched.
     fn fetch(&self, _addresses: Vec<Pubkey>) -> Result<(), String> {
         Ok(())
+    }
+    /// The entry batches that the node assembles from now on, if it reports them.
+    fn subscribe_to_batches(&self) -> Option<broadcast::Receiver<DeshreddedBatch>> {
+        None
     }
     /// How clients number the ledger's slots. The other methods and the journal use the ledger's.
     fn timeline(&self) -> Arc<Timeline> {

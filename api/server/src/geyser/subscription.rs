@@ -29,7 +29,7 @@ use yellowstone_grpc_proto::{
     tonic::Status,
 };
 
-const PING_EVERY: Duration = Duration::from_secs(10);
+pub(crate) const PING_EVERY: Duration = Duration::from_secs(10);
 /// HTTP/2 gets copies of this size, because it cannot be made to release what a stalled client has not read.
 pub(crate) const PIECE_BYTES: usize = 32 << 10;
 /// A stream that reserves more than this must keep reading. Below it, a client may pause until it falls off the journal.
@@ -155,7 +155,7 @@ struct Task {
     output: mpsc::Sender<Result<Vec<u8>, Status>>,
 }
 
-fn shutting_down<E>(_: E) -> Status {
+pub(crate) fn shutting_down<E>(_: E) -> Status {
     Status::unavailable("the node is shutting down")
 }
 

@@ -83,6 +83,7 @@ fn skip(console: u64, order: u64) -> Request {
         console,
         lease_ms: 10_000,
         rules: Rules {
+            feed: None,
             order,
             peers: Vec::new(),
             conduct,

@@ -11,6 +11,14 @@ use sundog_types::Pubkey;
 /// The most compute units of simple votes in a block, under the 3.1 rules.
 const VOTE_UNITS_MAX: u64 = 36_000_000;
 
+/// The compute units that a block lacks for a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shortfall {
+    /// The account whose limit it would exceed. `None` if it would exceed the limit of the whole block.
+    pub account: Option<Pubkey>,
+    pub units: u64,
+}
+
 /// What the transactions of a block have cost.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CostTracker {
@@ -59,7 +67,8 @@ impl CostTracker {
         if cost.is_vote && self.votes + units > VOTE_UNITS_MAX {
             return Err(TransactionError::WouldExceedMaxVoteCostLimit);
         }
-        if self.units + units > limits.block {
+        let shortfall = self.shortfall(units, limits, accounts.clone());
+        if shortfall.is_some_and(|shortfall| shortfall.account.is_none()) {
             return Err(TransactionError::WouldExceedMaxBlockCostLimit);
         }
         if units > limits.account {
@@ -68,24 +77,47 @@ impl CostTracker {
         if self.allocated_bytes + cost.allocated_bytes > limits.allocated_bytes {
             return Err(TransactionError::WouldExceedAccountDataBlockLimit);
         }
-        if self.units + units > limits.account {
-            for (account, units) in self.booked.drain(..) {
-                *self.by_account.entry(account).or_default() += units;
-            }
-            let would_exceed = |account| {
-                self.by_account
-                    .get(account)
-                    .is_some_and(|used| used + units > limits.account)
-            };
-            if accounts.clone().any(would_exceed) {
-                return Err(TransactionError::WouldExceedMaxAccountCostLimit);
-            }
+        if shortfall.is_some() {
+            return Err(TransactionError::WouldExceedMaxAccountCostLimit);
         }
+
         self.booked.extend(accounts.map(|account| (*account, units)));
         self.units += units;
         self.votes += if cost.is_vote { units } else { 0 };
         self.allocated_bytes += cost.allocated_bytes;
         Ok(())
+    }
+
+    /// What the block lacks for a transaction of this many units that writes these accounts.
+    pub(super) fn shortfall<'a>(
+        &mut self,
+        units: u64,
+        limits: &SlotLimits,
+        accounts: impl Iterator<Item = &'a Pubkey>,
+    ) -> Option<Shortfall> {
+        let total = self.units + units;
+        if total > limits.block {
+            return Some(Shortfall {
+                account: None,
+                units: total - limits.block,
+            });
+        }
+        if total <= limits.account {
+            return None;
+        }
+
+        for (account, units) in self.booked.drain(..) {
+            *self.by_account.entry(account).or_default() += units;
+        }
+        let usage = accounts.filter_map(|account| self.by_account.get_key_value(account));
+        let (busiest, used) = usage.max_by_key(|(_, used)| **used)?;
+        if used + units <= limits.account {
+            return None;
+        }
+        Some(Shortfall {
+            account: Some(*busiest),
+            units: used + units - limits.account,
+        })
     }
 }
 
@@ -155,5 +187,21 @@ mod tests {
         });
         assert_eq!(added.count() as u64, VOTE_UNITS_MAX / vote.units());
         assert_eq!(tracker.add(&cost(1), &LIMITS, [key(1)].iter()), Ok(()));
+    }
+
+    #[test]
+    fn a_shortfall_names_the_limit_and_the_missing_units() {
+        let mut tracker = CostTracker::default();
+        for (units, account) in [(39_000_000, 1), (39_500_000, 2), (20_000_000, 3)] {
+            tracker.add(&cost(units), &LIMITS, [key(account)].iter()).unwrap();
+        }
+        let mut shortfall = |units, accounts: &[Pubkey]| {
+            let shortfall = tracker.shortfall(units, &LIMITS, accounts.iter())?;
+            Some((shortfall.account, shortfall.units))
+        };
+
+        assert_eq!(shortfall(1_000_000, &[key(1), key(3)]), None);
+        assert_eq!(shortfall(1_200_000, &[key(1), key(2)]), Some((Some(key(2)), 700_000)));
+        assert_eq!(shortfall(1_600_000, &[key(4)]), Some((None, 100_000)));
     }
 }

@@ -5,13 +5,12 @@
 
 use super::{
     Bank, capture,
-    cost_tracker::CostTracker,
     groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Ready},
 };
 use crate::{
     layers::Seeded,
     rules::gates,
-    svm::{self, Checked, Cost, FastTransfer, Outcome, Quote, TransactionView, cost},
+    svm::{self, Checked, Cost, FastTransfer, Outcome, Quote, TransactionView},
     transaction,
 };
 use indexmap::IndexSet;
@@ -401,44 +400,6 @@ impl Bank {
             capture::retained(self).push(execution);
         }
         Some(ExecutedTransaction { transaction, meta })
-    }
-
-    /// For each transaction, whether the block surely has room for it, and for those before it that fit.
-    #[must_use]
-    pub fn fits(&self, transactions: &[VersionedTransaction]) -> Vec<bool> {
-        let fill = |mut tracker: CostTracker| {
-            let mut fits = Vec::with_capacity(transactions.len());
-            fits.extend(
-                transactions
-                    .iter()
-                    .map(|transaction| self.reserve(&mut tracker, transaction).is_ok()),
-            );
-            (fits, tracker.units)
-        };
-        // While all transactions together stay below the limit of one account, no account can exceed it.
-        match fill(self.cost_tracker.totals()) {
-            (fits, units) if units <= self.state.limits.account => fits,
-            _ => fill(self.cost_tracker.clone()).0,
-        }
-    }
-
-    fn reserve(&self, tracker: &mut CostTracker, transaction: &VersionedTransaction) -> Result<(), TransactionError> {
-        let limits = &self.state.limits;
-        let keys = transaction.message.static_account_keys();
-        if svm::is_costed_as_vote(transaction)
-            && let Some(vote) = cost::of_votes(&self.state.features)
-        {
-            // The accounts that it writes are among these. Nobody writes the others.
-            return tracker.add(&vote, limits, keys.iter());
-        }
-        if let Some(fast) = FastTransfer::read(transaction, &self.state.features) {
-            return tracker.add(&fast.cost_max(transaction), limits, keys[..fast.written].iter());
-        }
-        // One that cannot be prepared is refused when it is executed, and costs nothing.
-        let Ok(tx) = self.sanitize(transaction) else {
-            return Ok(());
-        };
-        tracker.add(&cost::before(&tx, &self.state.features), limits, tx.written())
     }
 
     /// Executes a transaction and discards the result. Signatures are not checked. If `blockhash` is given, it replaces

@@ -35,6 +35,8 @@ const ACCOUNTS_MAX: usize = 16;
 const INSTRUCTIONS_MAX: usize = 16;
 /// Compute units that the system program and the compute budget program use for any instruction.
 const UNITS: u64 = 150;
+/// Compute units that each of their instructions requests, unless the transaction sets a limit.
+const UNITS_REQUESTED: u64 = 3_000;
 /// Bytes that each account adds to the loaded accounts in addition to its data, under SIMD-0186.
 const ACCOUNT_BYTES: u32 = 64;
 /// Rent epoch of accounts that are exempt from rent.
@@ -48,6 +50,7 @@ pub(crate) struct FastTransfer {
     /// How many of its accounts are writable. They come before the programs.
     pub(crate) written: usize,
     priority_fee: u64,
+    units_max: u64,
     bytes_max: u32,
     /// Bytes charged per loaded account on top of its data, which depends on the feature set.
     account_bytes: u32,
@@ -114,6 +117,7 @@ impl FastTransfer {
         let fast = Self {
             written,
             priority_fee: 0,
+            units_max: UNITS_REQUESTED * instructions.len() as u64,
             bytes_max: u32::MAX,
             account_bytes,
             stores_unchanged,
@@ -125,17 +129,15 @@ impl FastTransfer {
         }
     }
 
-    /// The most that such a transaction can cost of a block. Its accounts may turn out to be large.
+    /// What a leader reserves for such a transaction: the limits that it requests, as for any other.
     pub(crate) fn cost_max(&self, transaction: &VersionedTransaction) -> Cost {
-        self.cost(transaction, self.bytes_max.min(LOADED_BYTES_MAX))
+        self.cost(transaction, self.units_max, self.bytes_max.min(LOADED_BYTES_MAX))
     }
 
-    fn cost(&self, transaction: &VersionedTransaction, loaded_bytes: u32) -> Cost {
-        let instructions = transaction.message.instructions();
-        let units = UNITS * instructions.len() as u64;
+    fn cost(&self, transaction: &VersionedTransaction, units: u64, loaded_bytes: u32) -> Cost {
         Cost::of(
             transaction.signatures.len(),
-            instructions,
+            transaction.message.instructions(),
             self.written as u64,
             units,
             loaded_bytes,
@@ -152,6 +154,7 @@ impl FastTransfer {
         (units <= u64::from(budget.units)).then_some(())?;
         Some(Self {
             priority_fee: budget.priority_fee,
+            units_max: budget.units.into(),
             bytes_max: budget.loaded_bytes,
             ..self
         })
@@ -236,7 +239,7 @@ impl FastPath {
         if !accounts.iter().zip(&pre_balances).all(is_usual) {
             return None;
         }
-        let cost = fast.cost(transaction, loaded_bytes);
+        let cost = fast.cost(transaction, UNITS * instructions.len() as u64, loaded_bytes);
         let meta = StatusMeta {
             fee: base_fee + priority_fee,
             pre_balances,

@@ -8,7 +8,7 @@ mod v1;
 pub use v1::{Requested, V1_BYTES_MAX};
 
 use crate::{
-    Signature,
+    Pubkey, Signature,
     read::{ReadError, Reader},
 };
 use solana_message::{
@@ -90,6 +90,24 @@ pub fn first_signature(packet: &[u8]) -> Option<Signature> {
         _ => packet.get(1..)?,
     };
     Reader::new(signatures).signature().ok()
+}
+
+/// The fee payer of the transaction in a packet, without decoding the rest.
+#[must_use]
+pub fn fee_payer(packet: &[u8]) -> Option<Pubkey> {
+    if v1::is_at(packet) {
+        return Reader::new(packet.get(v1::KEYS_OFFSET..)?).pubkey().ok();
+    }
+
+    let mut reader = Reader::new(packet);
+    let signatures = reader.compact_u16().ok()?;
+    reader.bytes(usize::from(signatures) * v1::SIGNATURE_BYTES).ok()?;
+
+    // The header has three bytes, after the version if there is one.
+    let is_versioned = reader.u8().ok()? & VERSION_BIT != 0;
+    reader.bytes(if is_versioned { 3 } else { 2 }).ok()?;
+    reader.compact_u16().ok()?;
+    reader.pubkey().ok()
 }
 
 /// Decodes the transaction at the front of `bytes` (protocol/banks.md#layout). Only its form is checked, not the

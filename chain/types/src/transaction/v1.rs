@@ -14,6 +14,8 @@ use solana_transaction::versioned::VersionedTransaction;
 /// The most bytes of a version 1 transaction.
 pub const V1_BYTES_MAX: usize = MAX_TRANSACTION_SIZE;
 pub(super) const SIGNATURE_BYTES: usize = 64;
+/// The account keys follow the version, the header, the config mask, the blockhash and two counts.
+pub(super) const KEYS_OFFSET: usize = 1 + 3 + 4 + 32 + 2;
 const DEFAULT_HEAP_BYTES: u32 = 32 << 10;
 
 /// The limits and priority fee of a version 1 message, with defaults and caps applied.
@@ -166,6 +168,9 @@ mod tests {
             prop_assert_eq!(decoded.message_bytes(&bytes), transaction.message.serialize());
             prop_assert_eq!(first_signature(&bytes), Some(transaction.signatures[0]));
             prop_assert_eq!(encoded_length(&transaction), bytes.len());
+            if let Some(payer) = transaction.message.static_account_keys().first() {
+                prop_assert_eq!(crate::transaction::fee_payer(&bytes), Some(*payer));
+            }
             prop_assert_eq!(fits_size_limit(&transaction), bytes.len() <= 4_096);
             prop_assert_eq!(decoded.transaction, transaction);
         }

@@ -37,6 +37,10 @@ impl ConsoleInfo {
         let count = self.hosts.len();
         let (enforcers, peers) = match verb {
             FaultCommand::Link(order) => order.links(count).map(|link| (link.from, link.to)).unzip(),
+            FaultCommand::OuterLink(order) => match order.nodes.0 {
+                Some(node) => (vec![node], Vec::new()),
+                None => (Vec::from_iter(0..count), Vec::new()),
+            },
             FaultCommand::Fault(fault) => (vec![fault.node], Vec::new()),
             // The nodes in the groups also shut out those that are in none.
             FaultCommand::Partition(_) => (verb.nodes(), Vec::from_iter(0..count)),

@@ -1,13 +1,14 @@
 //! `cluster.json`: what other programs need to know about a cluster and its nodes.
 
 pub mod builds;
+pub mod clients;
 pub mod gateway;
 pub mod hosts;
 pub mod overview;
 pub mod setup;
 pub mod urls;
 
-use self::{builds::NodeBuild, gateway::GatewayInfo, hosts::ConsoleInfo, overview::Overview};
+use self::{builds::NodeBuild, clients::PlacedClient, gateway::GatewayInfo, hosts::ConsoleInfo, overview::Overview};
 use crate::{Layout, control};
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
@@ -86,6 +87,9 @@ pub struct Cluster {
     /// The gateway of `--conditions`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway: Option<GatewayInfo>,
+    /// The clients that were given a place in this run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clients: Vec<PlacedClient>,
     /// `None` for a localnet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console: Option<ConsoleInfo>,

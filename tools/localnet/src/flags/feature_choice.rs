@@ -36,7 +36,7 @@ pub struct FeatureArgs {
     /// Default: 4.4, or the release of --agave. Without this flag or --like, a fork has its source's gates.
     #[arg(long, value_name = "VERSION")]
     pub rules: Option<Rules>,
-    /// Also use this cluster's slot time and rent. To match mainnet's consensus, add --alpenglow.
+    /// Also use this cluster's slot time, rent and TPU rules. To match mainnet's consensus, add --alpenglow.
     #[arg(long, value_enum, value_name = "CLUSTER")]
     like: Option<Like>,
     /// Activate a feature gate at genesis, by name or address. `sundog features` lists them. Can be repeated.

@@ -179,6 +179,8 @@ pub struct StartArgs {
     #[command(flatten)]
     pub(crate) fork: accounts::ForkArgs,
     #[command(flatten)]
+    pub(crate) senders: super::senders::SenderArgs,
+    #[command(flatten)]
     pub likeness: super::likeness::LikenessArgs,
     #[arg(skip = Persona::of_this_process())]
     pub persona: Persona,
@@ -227,6 +229,7 @@ impl StartArgs {
         self.bind_address = self.bind_address.or(other.bind_address);
         self.record = self.record.or(other.record);
         self.shared_machine = self.shared_machine.or(other.shared_machine);
+        self.senders.tpu_rules = self.senders.tpu_rules.take().or(other.senders.tpu_rules);
         self.fanout = self.fanout.or(other.fanout);
         self.limit_ledger_size = self.limit_ledger_size.or(other.limit_ledger_size);
         self.ledger_slots = self.ledger_slots.or(other.ledger_slots);

@@ -13,6 +13,7 @@ pub mod no_op;
 pub(crate) mod notation;
 mod parsing;
 pub(crate) mod persona;
+pub(crate) mod senders;
 pub mod table;
 pub mod test_validator;
 

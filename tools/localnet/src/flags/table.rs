@@ -149,6 +149,12 @@ flags! {
     SharedMachine        "shared-machine"         Plain, OneRun, Passed,  Passed,  "SUNDOG_SHARED_MACHINE";
     Watch                "watch"                  Path,  OneRun, Refused, Dropped;
 
+    TpuRules             "tpu-rules"                                 Plain, OneRun, Passed, Passed, "SUNDOG_TPU_RULES";
+    StakedNodesOverrides "staked-nodes-overrides"                    Path,  OneRun, Passed, Passed;
+    TpuStreams           "tpu-max-streams-per-ms"                    Plain, OneRun, Passed, Passed;
+    TpuConnectionRate    "tpu-max-connections-per-ipaddr-per-minute" Plain, OneRun, Passed, Passed;
+    ShredReceiverAddress "shred-receiver-address"                    Plain, OneRun, Passed, Passed;
+
     Fork                "fork"                  Secret,  Kept,        Passed,  Passed;
     ForkCache           "fork-cache"            NewPath, Kept,        Passed,  Passed;
     Conditions          "conditions"            Profile, Kept,        Own,     Dropped;

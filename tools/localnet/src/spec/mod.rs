@@ -17,7 +17,7 @@ use crate::{
         self, ChainSpec,
         setups::{BINARY_VARIABLE, binary_path},
     },
-    flags::{Flag, Persona, environment::Environment, no_op, table::Resume},
+    flags::{Flag, Persona, environment::Environment, no_op, senders::SenderFlags, table::Resume},
     genesis::{
         accounts::{Console, Fork},
         builds::Builds,
@@ -74,6 +74,8 @@ pub(crate) struct RunSpec {
     pub record_mib: Option<u32>,
     /// Whether nodes wait for a slow leader, if the user has chosen.
     pub shares_machine: Option<bool>,
+    /// The nodes' flags for senders and shred readers.
+    pub sender_flags: SenderFlags,
     /// Another `sundog` for all nodes.
     pub node_binary: Option<PathBuf>,
     /// The programs of `--watch`.
@@ -148,6 +150,8 @@ impl LocalnetSpec {
         run.notices.extend(lines.take());
         run.notices.extend(settings.notices(args.quiet));
 
+        run.sender_flags = args.senders.resolve(chain.plan.features.is_like_mainnet())?;
+
         // The nodes delay their own packets, at their fault points.
         if !chain.plan.regions.is_empty() {
             run.has_faults = true;
@@ -206,6 +210,8 @@ impl RunSpec {
             conditions,
             record_mib: args.record,
             shares_machine: args.shared_machine,
+            // They depend on the chain, which is resolved later.
+            sender_flags: SenderFlags::default(),
             watched: watched(args, &mut notices)?,
             program_files: programs.into_values().map(|build| build.file).collect(),
             fingerprints: unmet::run_fingerprints(&args.given, settings, has_faults),
@@ -251,7 +257,11 @@ fn without_effect_on_agave(args: &StartArgs) -> Vec<String> {
         if flag.row().resume == Resume::KeptOnNodes
             || matches!(
                 flag,
-                Flag::BindAddress | Flag::DynamicPortRange | Flag::Record | Flag::SharedMachine
+                Flag::BindAddress
+                    | Flag::DynamicPortRange
+                    | Flag::Record
+                    | Flag::SharedMachine
+                    | Flag::ShredReceiverAddress
             )
         {
             warnings.push(events::warning(&Problem::ignored(

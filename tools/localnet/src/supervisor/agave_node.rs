@@ -76,8 +76,6 @@ pub(crate) fn command(registry: &Registry, node: usize, ports: &AgavePorts) -> a
         // XDP needs a network card.
         command.arg("--no-xdp");
     }
-    // All nodes share one address.
-    command.args(["--tpu-max-connections-per-ipaddr-per-minute", "10000"]);
     command.args(
         registry
             .settings

@@ -6,7 +6,7 @@ use crate::{
         roster::{self, Roster},
         setups,
     },
-    flags::{Flag, environment::variable_of},
+    flags::{Flag, environment::variable_of, senders::SenderFlags},
     genesis::accounts::Fork,
     ports::{Ports, Service},
     spec::RunSpec,
@@ -73,6 +73,7 @@ pub(crate) struct Launcher {
     ip: IpAddr,
     record_mib: Option<u32>,
     shares_machine: Option<bool>,
+    sender_flags: SenderFlags,
     hides_forks: bool,
     signs_any_airdrop: bool,
     /// Where the nodes get the accounts of a fork, and the file that caches them.
@@ -97,6 +98,7 @@ impl Launcher {
             ip: run.ports.ip,
             record_mib: run.record_mib,
             shares_machine: run.shares_machine,
+            sender_flags: run.sender_flags.clone(),
             hides_forks: run.hides_forks,
             signs_any_airdrop: run.signs_any_airdrop,
             fork_cache: fork.as_ref().map(Fork::cache_path),
@@ -126,6 +128,7 @@ impl Launcher {
             let ports = self.ports.agave(node)?;
             agave_node::list_addresses(registry, node, &ports);
             let mut command = agave_node::command(registry, node, &ports)?;
+            command.args(&self.sender_flags.agave);
             self.yield_if_many(&mut command, registry);
             return NodeProcess::start(&mut command, &log, self.lock.try_clone()?);
         }
@@ -315,6 +318,7 @@ impl Launcher {
 
         let shares_machine = self.shares_machine.unwrap_or(!registry.plan.features.is_like_mainnet());
         flags.push(format!("--shared-machine={shares_machine}"));
+        flags.extend_from_slice(&self.sender_flags.sundog);
         flags.extend(self.hides_forks.then(|| "--hide-forks".to_owned()));
         flags.extend(self.signs_any_airdrop.then(|| "--sign-any-airdrop".to_owned()));
         flags

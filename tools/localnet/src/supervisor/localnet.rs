@@ -1,6 +1,7 @@
 //! A running localnet: its parts, and the steps that involve several of them.
 
 use super::{
+    clients::Clients,
     damage::Damage,
     faults::Faults,
     identities,
@@ -29,6 +30,7 @@ pub(crate) struct Localnet {
     pub launcher: Launcher,
     pub processes: Processes,
     pub faults: Faults,
+    pub(super) clients: Clients,
     pub(super) timers: OrderTimers,
     pub damage: Damage,
     pub interrupt: Interrupt,
@@ -43,6 +45,7 @@ impl Localnet {
             launcher,
             processes: Processes::default(),
             faults: Faults::new(run.has_faults),
+            clients: Clients::default(),
             damage: Damage::default(),
             interrupt: interrupt.clone(),
         }
@@ -168,15 +171,17 @@ impl Localnet {
         Ok(node)
     }
 
-    /// Sends every node its fault rules, and waits until they apply.
+    /// Gives every node and every client's relay its fault rules, and waits until they apply.
     pub(crate) fn spread_rules(&mut self) -> anyhow::Result<()> {
+        self.clients.update(&mut self.registry.cluster)?;
         self.faults.spread(&mut self.registry, &mut self.processes)
     }
 
-    /// Tells all nodes the addresses of those that have just started, if faults or regions depend on them.
+    /// Tells the relays the addresses of the nodes that have just started, and the other nodes too if faults or regions
+    /// depend on them.
     pub(crate) fn spread_addresses(&mut self) -> anyhow::Result<()> {
         if self.registry.cluster.network.is_whole() && self.registry.plan.regions.is_empty() {
-            Ok(())
+            self.clients.update(&mut self.registry.cluster)
         } else {
             self.spread_rules()
         }

@@ -7,6 +7,7 @@
 //!        |- Launcher    each node's ports, binary and command line
 //!        |- Processes   the nodes that run, and those that failed
 //!        |- Faults      fault rules
+//!        |- Clients     the relays of the clients that have a place
 //!        `- Damage      files that were corrupted or lost on purpose
 //! ```
 
@@ -14,6 +15,7 @@ mod advisories;
 pub mod agave;
 mod agave_node;
 mod binary;
+mod clients;
 pub(crate) mod clock_wait;
 mod damage;
 pub mod disk_guard;

@@ -1,6 +1,6 @@
 //! Carries out the verbs on a localnet, and undoes them when their time is over.
 
-use super::{faults, hard_fork, launcher::Boot, localnet::Localnet, setups};
+use super::{clients, faults, hard_fork, launcher::Boot, localnet::Localnet, setups};
 use crate::Ledgers;
 use anyhow::{bail, ensure};
 use sundog_console::{
@@ -18,9 +18,11 @@ impl Localnet {
         self.timers.check(order)?;
 
         let done = match verb {
-            FaultCommand::Partition(_) | FaultCommand::Fault(_) | FaultCommand::Link(_) | FaultCommand::Heal => {
-                self.set_fault(verb)?
-            }
+            FaultCommand::Partition(_)
+            | FaultCommand::Fault(_)
+            | FaultCommand::Link(_)
+            | FaultCommand::OuterLink(_)
+            | FaultCommand::Heal => self.set_fault(verb)?,
             FaultCommand::Act(node, act) => self.act(*node, *act)?,
             FaultCommand::Add(region) => {
                 let node = self.add(None, *region)?;
@@ -131,6 +133,7 @@ impl Localnet {
         match verb {
             FaultCommand::Partition(_) => faults::check_partition(&self.registry, &network)?,
             FaultCommand::Link(order) => faults::check_link(&self.registry, order)?,
+            FaultCommand::OuterLink(order) => clients::check_link(&self.registry, order)?,
             _ => {}
         }
         self.set_network(network).map(|()| message)

@@ -357,6 +357,9 @@ impl<'a> Session<'a> {
                 },
             ) => localnet.restart_with(*node, *vote_without_tower, change),
             (None, Request::SetIdentity { node, request }) => localnet.set_identity(*node, request),
+            (None, Request::PlaceClient { name, region }) => {
+                localnet.clients.place(&mut localnet.registry, name, *region)
+            }
             (None, _) => Ok("the localnet runs".to_owned()),
             (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
             (Some(order), _) => localnet.obey(&order, self.ledgers),

@@ -59,6 +59,12 @@ fn example(flag: Flag) -> [&'static str; 3] {
         Flag::SharedMachine => ["false", "", "--shared-machine=false"],
         Flag::Watch => ["$DIR/built", "--cheatcodes", "deploy_dir: $DIR/built"],
 
+        Flag::TpuRules => ["agave", "", "--tpu-rules=agave"],
+        Flag::StakedNodesOverrides => ["$DIR/stakes.yml", "", "--staked-nodes-overrides=$DIR/stakes.yml"],
+        Flag::TpuStreams => ["5", "--like mainnet", "--tpu-max-streams-per-ms=5"],
+        Flag::TpuConnectionRate => ["70", "--like mainnet", "-per-minute=70"],
+        Flag::ShredReceiverAddress => ["localhost:7", "", "--shred-receiver-address=127.0.0.1:7"],
+
         Flag::Fork => ["$SOURCE", "--cheatcodes", "SUNDOG_FORK_SOURCE="],
         Flag::ForkCache => ["$DIR/pinned.jsonl", "--fork $SOURCE", "pinned.jsonl"],
         Flag::Conditions => ["outage", "", "mode: conditions"],
@@ -185,6 +191,7 @@ impl Rig {
         });
 
         let ports = PortClaim::take(u16::from_le_bytes([key.as_array()[0], key.as_array()[1]])).unwrap();
+        fs::write(file("stakes.yml"), format!("staked_map_id: {{{key}: 1}}")).unwrap();
         fs::write(
             file("geyser"),
             json!({"grpc": {"address": format!("0.0.0.0:{}", ports.port(0))}}).to_string(),

@@ -109,6 +109,8 @@ impl Play for World {
                 Effect::SendVote { to, address, bytes } => {
                     self.send_votor_message(host, self.find_host(&to, address), bytes)
                 }
+                // A simulation has no readers outside its cluster.
+                Effect::MirrorShred { .. } | Effect::Deshredded(_) => {}
                 Effect::Sync(effect) => self.sync(host, effect),
                 Effect::Run(job) => self.run_job(host, job),
                 Effect::Poh(input) => self.run_recorder(host, input),

@@ -17,11 +17,14 @@
 //! - Both directions can be blocked. Everything else applies only to what is sent: loss, delay, duplicates, a rate.
 //! - Faults act on packets, below QUIC: QUIC sees a network that loses them.
 
+mod client_link;
 mod delay_queue;
+mod link;
 mod orders;
 mod quic;
 mod table;
 
+pub use client_link::ClientLink;
 pub use orders::follow;
 pub use quic::QuicSocket;
 
@@ -89,6 +92,9 @@ pub enum Delivery {
     Later(Duration, Option<Duration>),
 }
 
+/// A delivery, with the counters that it increments.
+type Verdict = (Delivery, [Option<InjectedFault>; 2]);
+
 impl std::fmt::Debug for Faults {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(if self.0.is_some() { "Faults(on)" } else { "Faults(off)" })
@@ -149,9 +155,9 @@ impl Faults {
     /// Whether the rules in force do anything.
     #[must_use]
     pub fn are_active(&self) -> bool {
-        self.0
-            .as_ref()
-            .is_some_and(|injector| injector.table.load().has_peers() || !injector.node_faults.load().faults.is_empty())
+        self.0.as_ref().is_some_and(|injector| {
+            injector.table.load().has_link_faults() || !injector.node_faults.load().faults.is_empty()
+        })
     }
 
     /// The faults in the node's own behavior, as opposed to its network. `None` if faults are off.
@@ -204,11 +210,17 @@ impl Faults {
     #[must_use]
     pub(crate) fn delivery(&self, flow: Flow, to: SocketAddr, bytes: usize) -> Delivery {
         let Some(injector) = &self.0 else { return Delivery::Now };
-        let (delivery, injected) = injector.table.load().delivery(flow, to, bytes, Instant::now());
-        for what in injected.into_iter().flatten() {
-            injector.count(what);
+        injector.count_verdict(injector.table.load().delivery(flow, to, bytes, Instant::now()))
+    }
+
+    /// The same for a shred on its way to a receiver of the shred feed.
+    #[must_use]
+    pub(crate) fn feed_delivery(&self, bytes: usize) -> Delivery {
+        let Some(injector) = &self.0 else { return Delivery::Now };
+        match &injector.table.load().feed {
+            Some(link) => injector.count_verdict(link.delivery(bytes, Instant::now())),
+            None => Delivery::Now,
         }
-        delivery
     }
 
     /// Sends a datagram after some time.
@@ -271,6 +283,13 @@ impl Faults {
 }
 
 impl Injector {
+    fn count_verdict(&self, (delivery, injected): Verdict) -> Delivery {
+        for what in injected.into_iter().flatten() {
+            self.count(what);
+        }
+        delivery
+    }
+
     fn count(&self, what: InjectedFault) {
         self.injected[what as usize].fetch_add(1, Ordering::Relaxed);
     }

@@ -1,18 +1,11 @@
 //! Fault rules, indexed for a fast lookup on every packet.
 
-use super::{Delivery, InjectedFault};
-use std::{
-    collections::HashMap,
-    net::SocketAddr,
-    sync::Mutex,
-    time::{Duration, Instant},
-};
-use sundog_faults::{Flow, LinkFaults, Rules, RulesError};
-use sundog_types::{Pubkey, lock};
+use super::{Delivery, Verdict, link::FaultyLink};
+use std::{collections::HashMap, net::SocketAddr, time::Instant};
+use sundog_faults::{Flow, Rules, RulesError};
+use sundog_types::Pubkey;
 
 const FLOWS: usize = Flow::ALL.len();
-/// A packet that would wait longer than this for its link's rate limit is lost, as in a router's buffer.
-const BACKLOG_MAX: Duration = Duration::from_secs(1);
 
 /// Rules by address and by identity.
 pub(crate) struct Table {
@@ -22,47 +15,28 @@ pub(crate) struct Table {
     by_identity: HashMap<Pubkey, usize>,
     /// Both maps hold indices into this.
     peers: Vec<Peer>,
+    /// The link to the receivers of the shred feed.
+    pub(super) feed: Option<FaultyLink>,
 }
 
 struct Peer {
     is_inbound_blocked: [bool; FLOWS],
-    outbound: [Option<LinkFaults>; FLOWS],
-    /// For each rate-limited flow, when its link will have sent all queued packets.
-    busy_until: Mutex<[Option<Instant>; FLOWS]>,
+    outbound: [Option<FaultyLink>; FLOWS],
 }
 
 impl Peer {
     /// TCP needs both directions, so a block in either one cuts a connection.
     fn is_cut(&self, flow: Flow) -> bool {
-        self.is_inbound_blocked[flow as usize] || self.outbound[flow as usize].is_some_and(|faults| faults.block)
-    }
-
-    /// Queues a packet on a rate-limited link, and returns the time until it has been sent. `None` if the backlog is
-    /// too long, and the packet is dropped.
-    fn enqueue(&self, flow: Flow, rate_kbit: u32, bytes: usize, now: Instant) -> Option<Duration> {
-        let mut links = lock(&self.busy_until);
-        let busy_until = &mut links[flow as usize];
-        let starts = busy_until.map_or(now, |until| until.max(now));
-        if starts.saturating_duration_since(now) > BACKLOG_MAX {
-            return None;
-        }
-
-        // At 1 kbit/s, a byte takes 8,000 microseconds.
-        let transmit_us = (bytes as u64).saturating_mul(8_000) / u64::from(rate_kbit.max(1));
-        let ends = starts + Duration::from_micros(transmit_us);
-        *busy_until = Some(ends);
-        Some(ends.saturating_duration_since(now))
+        self.is_inbound_blocked[flow as usize]
+            || self.outbound[flow as usize]
+                .as_ref()
+                .is_some_and(|link| link.faults.block)
     }
 }
 
 /// Makes an IPv4-mapped address match the rules for its IPv4 address.
 fn canonical(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
-}
-
-/// Returns true with a probability of `percent`.
-fn by_chance(percent: f64) -> bool {
-    percent > 0.0 && rand::random::<f64>() * 100.0 < percent
 }
 
 impl Table {
@@ -82,8 +56,7 @@ impl Table {
             by_address.extend(peer.addresses.iter().map(|address| (canonical(*address), index)));
             peers.push(Peer {
                 is_inbound_blocked: Flow::ALL.map(|flow| peer.unheard.contains(&flow)),
-                outbound: Flow::ALL.map(|flow| peer.outbound.get(&flow).copied()),
-                busy_until: Mutex::default(),
+                outbound: Flow::ALL.map(|flow| peer.outbound.get(&flow).copied().map(FaultyLink::new)),
             });
         }
 
@@ -92,6 +65,7 @@ impl Table {
             by_address,
             by_identity,
             peers,
+            feed: rules.feed.map(FaultyLink::new),
         })
     }
 
@@ -99,8 +73,8 @@ impl Table {
         self.order
     }
 
-    pub(crate) fn has_peers(&self) -> bool {
-        !self.peers.is_empty()
+    pub(crate) fn has_link_faults(&self) -> bool {
+        !self.peers.is_empty() || self.feed.is_some()
     }
 
     fn peer_at(&self, address: SocketAddr) -> Option<&Peer> {
@@ -123,55 +97,10 @@ impl Table {
     }
 
     /// Decides the delivery of an outgoing packet, and returns it with the counters to increment.
-    pub(crate) fn delivery(
-        &self,
-        flow: Flow,
-        to: SocketAddr,
-        bytes: usize,
-        now: Instant,
-    ) -> (Delivery, [Option<InjectedFault>; 2]) {
-        let Some(peer) = self.peer_at(to) else {
-            return (Delivery::Now, [None; 2]);
-        };
-        let Some(faults) = peer.outbound[flow as usize] else {
-            return (Delivery::Now, [None; 2]);
-        };
-
-        if faults.block {
-            return (Delivery::Never, [Some(InjectedFault::Blocked), None]);
-        }
-        if by_chance(faults.loss_percent) {
-            return (Delivery::Never, [Some(InjectedFault::Lost), None]);
-        }
-
-        let queueing_delay = match faults.rate_kbit {
-            None => Duration::ZERO,
-            Some(rate_kbit) => match peer.enqueue(flow, rate_kbit, bytes, now) {
-                Some(delay) => delay,
-                None => return (Delivery::Never, [Some(InjectedFault::Overflowed), None]),
-            },
-        };
-        let draw_delay = || {
-            let jitter_us = (rand::random::<f64>() * f64::from(faults.jitter_ms) * 1_000.0) as u64;
-            queueing_delay + Duration::from_millis(faults.delay_ms.into()) + Duration::from_micros(jitter_us)
-        };
-
-        let delay = draw_delay();
-        let delayed = if delay.is_zero() {
-            None
-        } else {
-            Some(InjectedFault::Delayed)
-        };
-        if by_chance(faults.duplicate_percent) {
-            // The duplicate gets its own jitter, so it may overtake the original.
-            (
-                Delivery::Later(delay, Some(draw_delay())),
-                [delayed, Some(InjectedFault::Duplicated)],
-            )
-        } else if delay.is_zero() {
-            (Delivery::Now, [None; 2])
-        } else {
-            (Delivery::Later(delay, None), [delayed, None])
+    pub(crate) fn delivery(&self, flow: Flow, to: SocketAddr, bytes: usize, now: Instant) -> Verdict {
+        match self.peer_at(to).and_then(|peer| peer.outbound[flow as usize].as_ref()) {
+            Some(link) => link.delivery(bytes, now),
+            None => (Delivery::Now, [None; 2]),
         }
     }
 }
@@ -179,8 +108,8 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeMap;
-    use sundog_faults::PeerRules;
+    use std::{collections::BTreeMap, time::Duration};
+    use sundog_faults::{LinkFaults, PeerRules};
 
     fn to(port: u16) -> SocketAddr {
         ([127, 0, 0, 1], port).into()

@@ -2,10 +2,11 @@
 
 use super::{
     CloseReason, Dialer, Port, Protocol,
-    connection_table::{Admitted, ConnectionTable, EntryId, Evicted, IdentityPolicy, PeerType, SharedBucket},
+    connection_table::{Admitted, ConnectionTable, EntryId, Evicted, IdentityPolicy, PeerKey, PeerType, SharedBucket},
     datagram_receiver,
     inbound::Inbound,
-    stream_receiver,
+    quota::Quotas,
+    stream_receiver::{self, Pacing},
     throttle::Throttle,
     transport::ACCEPT_TIMEOUT,
 };
@@ -28,8 +29,10 @@ pub struct Acceptor {
     stake_of: Arc<PeerStakeOf>,
     dialer: Arc<Dialer>,
     table: Mutex<ConnectionTable<Connection>>,
-    /// Paces the transactions of all clients together.
+    /// Paces the transactions of all unstaked senders together.
     throttle: Throttle,
+    /// Set on a TPU port that follows Agave's rules.
+    quotas: Option<Mutex<Quotas>>,
 }
 
 /// A connection attempt that has passed the limits on its address.
@@ -47,8 +50,10 @@ impl Acceptor {
     pub fn new(port: Port, inbox: Arc<dyn Inbox>, stake_of: Arc<PeerStakeOf>, dialer: Arc<Dialer>) -> Arc<Self> {
         let policy = match port.protocol {
             Protocol::Turbine | Protocol::Votes => IdentityPolicy::EvictOldest,
+            Protocol::Tpu if port.limits.capacity.is_some() => IdentityPolicy::Refuse,
             Protocol::Tpu => IdentityPolicy::EvictIdle,
         };
+        let quotas = port.limits.capacity.map(|capacity| Mutex::new(Quotas::new(capacity)));
         let table = Mutex::new(ConnectionTable::new(port.limits, policy));
         Arc::new(Self {
             port,
@@ -58,6 +63,7 @@ impl Acceptor {
             dialer,
             table,
             throttle: Throttle::new(),
+            quotas,
         })
     }
 
@@ -73,7 +79,14 @@ impl Acceptor {
                 continue;
             }
 
-            // Check the cheap limits before any cryptography.
+            // Check the cheap limits before any cryptography. Agave does not answer a host that connects too often.
+            if let Some(quotas) = &self.quotas
+                && !lock(quotas).may_connect(self.clock.now(), &self.port.host_of(incoming.remote_address()))
+            {
+                self.port.traffic.refuse(Refused::ConnectionRate);
+                incoming.ignore();
+                continue;
+            }
             let Some(id) = self.reserve(&incoming) else {
                 incoming.refuse();
                 continue;
@@ -137,7 +150,15 @@ impl Acceptor {
             CloseReason::Identity.close(protocol, connection);
             return;
         };
-        let Some(bucket) = self.admit_or_close(connection, id, peer) else {
+        let key = match self.key_of(connection, peer) {
+            Ok(key) => key,
+            Err(why) => {
+                self.port.traffic.refuse(why);
+                CloseReason::Disallowed.close(protocol, connection);
+                return;
+            }
+        };
+        let Some(bucket) = self.admit_or_close(connection, id, key, self.type_of(&peer)) else {
             return;
         };
         // The registry revokes the lease when the `max-peers` limit evicts this peer.
@@ -149,16 +170,22 @@ impl Acceptor {
         let inbound = Inbound {
             connection,
             peer,
+            key,
             id,
             port: &self.port,
             inbox: &*self.inbox,
             stake_of: &*self.stake_of,
             table: &self.table,
         };
+        let pacing = Pacing {
+            throttle: &self.throttle,
+            quotas: self.quotas.as_ref(),
+            clock: &self.clock,
+        };
         let receive = async {
             match protocol {
                 Protocol::Turbine | Protocol::Votes => datagram_receiver::receive(&inbound, &bucket, &self.clock).await,
-                Protocol::Tpu => stream_receiver::receive(&inbound, &self.throttle).await,
+                Protocol::Tpu => stream_receiver::receive(&inbound, &pacing).await,
             }
         };
         tokio::select! {
@@ -168,14 +195,42 @@ impl Acceptor {
         }
     }
 
-    /// Enters a connection in the table and returns its peer's token bucket, or closes it if a limit is reached.
-    fn admit_or_close(&self, connection: &Connection, id: EntryId, peer: Pubkey) -> Option<SharedBucket> {
-        let peer_type = if (self.stake_of)(&peer).stake > 0 {
+    fn type_of(&self, peer: &Pubkey) -> PeerType {
+        if self.port.limits.counted_stake((self.stake_of)(peer)).stake > 0 {
             PeerType::Staked
         } else {
             PeerType::Unstaked
+        }
+    }
+
+    /// What the limits count a new connection as, or why Agave's rules do not allow it.
+    fn key_of(&self, connection: &Connection, peer: Pubkey) -> Result<PeerKey, Refused> {
+        let Some(quotas) = &self.quotas else {
+            return Ok(PeerKey::Identity(peer));
         };
-        let result = lock(&self.table).admit(id, peer, peer_type, connection.clone());
+
+        let host = self.port.host_of(connection.remote_address());
+        if !lock(quotas).count_connection(self.clock.now(), host) {
+            return Err(Refused::ConnectionRate);
+        }
+        if self.port.limits.unstaked_connections_max == 0 && self.type_of(&peer) == PeerType::Unstaked {
+            return Err(Refused::Unstaked);
+        }
+
+        // Even a stake that is too small to count gives its identity limits of its own.
+        let has_stake = (self.stake_of)(&peer).stake > 0;
+        Ok(if has_stake { PeerKey::Identity(peer) } else { host })
+    }
+
+    /// Enters a connection in the table and returns its peer's token bucket, or closes it if a limit is reached.
+    fn admit_or_close(
+        &self,
+        connection: &Connection,
+        id: EntryId,
+        key: PeerKey,
+        peer_type: PeerType,
+    ) -> Option<SharedBucket> {
+        let result = lock(&self.table).admit(id, key, peer_type, connection.clone());
         match result {
             Ok(Admitted { bucket, evicted }) => {
                 self.close_evicted(evicted);

@@ -16,6 +16,8 @@ pub(crate) enum CloseReason {
     Pruned,
     /// A connection limit refused it.
     TooMany,
+    /// The port takes no unstaked peers, or the peer's address connects too often.
+    Disallowed,
     /// The peer sent a stream that cannot be a transaction.
     Stream,
 }
@@ -27,12 +29,12 @@ impl CloseReason {
     pub(crate) const fn code(self, protocol: Protocol) -> u32 {
         match (protocol, self) {
             (Protocol::Turbine | Protocol::Votes, Self::Shutdown) => 1,
-            (Protocol::Turbine | Protocol::Votes, Self::TooMany | Self::Stream) => 2,
+            (Protocol::Turbine | Protocol::Votes, Self::TooMany | Self::Disallowed | Self::Stream) => 2,
             (Protocol::Turbine | Protocol::Votes, Self::Identity) => 3,
             (Protocol::Turbine | Protocol::Votes, Self::Replaced) => 4,
             (Protocol::Turbine | Protocol::Votes, Self::Pruned) => 5,
             (Protocol::Tpu, Self::Shutdown | Self::Replaced | Self::Pruned) => 1,
-            (Protocol::Tpu, Self::Identity) => 2,
+            (Protocol::Tpu, Self::Identity | Self::Disallowed) => 2,
             (Protocol::Tpu, Self::TooMany) => 4,
             (Protocol::Tpu, Self::Stream) => 5,
         }
@@ -45,6 +47,7 @@ impl CloseReason {
             Self::Replaced => b"replaced",
             Self::Pruned => b"pruned",
             Self::TooMany => b"too many",
+            Self::Disallowed => b"disallowed",
             Self::Stream => b"invalid stream",
         }
     }

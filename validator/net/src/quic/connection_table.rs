@@ -8,7 +8,7 @@ use super::QuicLimits;
 use crate::traffic::Refused;
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     sync::{Arc, Mutex},
 };
 use sundog_types::{Pubkey, rate::Bucket};
@@ -22,9 +22,10 @@ pub(super) struct ConnectionTable<C> {
     idle: BTreeMap<u64, EntryId>,
     /// The number of entries from each address.
     addresses: HashMap<IpAddr, usize>,
-    identities: HashMap<Pubkey, IdentityEntry>,
+    identities: HashMap<PeerKey, IdentityEntry>,
     /// The number of admitted connections from unstaked peers.
     unstaked: usize,
+    staked: usize,
     /// The counter that issues entry ids and the keys of `idle`.
     sequence: u64,
 }
@@ -33,6 +34,14 @@ pub(super) struct ConnectionTable<C> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct EntryId(u64);
 
+/// What the limits count as one peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(super) enum PeerKey {
+    Identity(Pubkey),
+    /// Under Agave's rules, an unstaked sender is known by its address, because identities cost nothing.
+    Host(SocketAddr),
+}
+
 /// What happens when an identity that is at its limit opens another connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum IdentityPolicy {
@@ -40,6 +49,8 @@ pub(super) enum IdentityPolicy {
     EvictOldest,
     /// Its longest-idle connection is evicted. If all are busy, the new one is refused.
     EvictIdle,
+    /// The new one is refused.
+    Refuse,
 }
 
 /// Whether a peer had stake when it connected.
@@ -87,7 +98,7 @@ struct Entry<C> {
 
 /// An admitted connection.
 struct Session<C> {
-    identity: Pubkey,
+    identity: PeerKey,
     peer_type: PeerType,
     connection: C,
     /// Its key in [`ConnectionTable::idle`], or `None` while it is busy.
@@ -106,7 +117,7 @@ struct IdentityEntry {
 enum Eligible {
     Unstaked,
     UnstakedFrom(IpAddr),
-    Identity(Pubkey),
+    Identity(PeerKey),
 }
 
 impl<C> ConnectionTable<C> {
@@ -119,6 +130,7 @@ impl<C> ConnectionTable<C> {
             addresses: HashMap::new(),
             identities: HashMap::new(),
             unstaked: 0,
+            staked: 0,
             sequence: 0,
         }
     }
@@ -149,16 +161,27 @@ impl<C> ConnectionTable<C> {
     pub(crate) fn admit(
         &mut self,
         id: EntryId,
-        identity: Pubkey,
-        peer_type: PeerType,
+        identity: PeerKey,
+        mut peer_type: PeerType,
         connection: C,
     ) -> Result<Admitted<C>, Refused> {
+        let oldest_at_limit = self.oldest_if_at_limit(&identity, peer_type);
+        // Once the staked connections are used up, a staked peer competes for the others.
+        if self
+            .limits
+            .capacity
+            .is_some_and(|capacity| self.staked >= capacity.staked_connections)
+        {
+            peer_type = PeerType::Unstaked;
+        }
+
         let is_unstaked = peer_type == PeerType::Unstaked;
-        let evicted = if let Some(oldest) = self.oldest_if_at_limit(&identity) {
+        let evicted = if let Some(oldest) = oldest_at_limit {
             let why = Refused::ConnectionOfIdentity;
             match self.identity_policy {
                 IdentityPolicy::EvictOldest => self.remove(oldest).map(|connection| Evicted { connection, why }),
                 IdentityPolicy::EvictIdle => Some(self.evict_idle(Eligible::Identity(identity), why)?),
+                IdentityPolicy::Refuse => return Err(why),
             }
         } else if is_unstaked && self.unstaked >= self.limits.unstaked_connections_max {
             Some(self.evict_idle(Eligible::Unstaked, Refused::Connection)?)
@@ -176,6 +199,7 @@ impl<C> ConnectionTable<C> {
             });
             self.idle.insert(idle_key, id);
             self.unstaked += usize::from(is_unstaked);
+            self.staked += usize::from(!is_unstaked);
         }
 
         let identity_entry = self.identities.entry(identity).or_default();
@@ -217,6 +241,7 @@ impl<C> ConnectionTable<C> {
             self.idle.remove(&old_key);
         }
         self.unstaked -= usize::from(session.peer_type == PeerType::Unstaked);
+        self.staked -= usize::from(session.peer_type == PeerType::Staked);
 
         if let Some(identity_entry) = self.identities.get_mut(&session.identity) {
             identity_entry.connections.retain(|other| *other != id);
@@ -228,9 +253,13 @@ impl<C> ConnectionTable<C> {
     }
 
     /// An identity's oldest connection, if it has as many as it may.
-    fn oldest_if_at_limit(&self, identity: &Pubkey) -> Option<EntryId> {
+    fn oldest_if_at_limit(&self, identity: &PeerKey, peer_type: PeerType) -> Option<EntryId> {
+        let limit = match self.limits.capacity {
+            Some(capacity) if peer_type == PeerType::Staked => capacity.connections_per_staked_peer,
+            _ => self.limits.per_identity_max,
+        };
         let connections = &self.identities.get(identity)?.connections;
-        if connections.len() < self.limits.per_identity_max {
+        if connections.len() < limit {
             return None;
         }
         connections.front().copied()
@@ -266,7 +295,7 @@ impl<C> Entry<C> {
 mod tests {
     use super::{
         Activity::{Busy, Idle},
-        IdentityPolicy::{EvictIdle, EvictOldest},
+        IdentityPolicy::{EvictIdle, EvictOldest, Refuse},
         PeerType::{Staked, Unstaked},
         *,
     };
@@ -288,8 +317,8 @@ mod tests {
         evicted: Vec<u64>,
     }
 
-    fn identity(number: u8) -> Pubkey {
-        Pubkey::from([number; 32])
+    fn identity(number: u8) -> PeerKey {
+        PeerKey::Identity(Pubkey::from([number; 32]))
     }
 
     fn address(number: u8) -> IpAddr {
@@ -406,5 +435,31 @@ mod tests {
         }
         assert!(table.identities.is_empty() && table.addresses.is_empty() && table.idle.is_empty());
         assert_eq!(table.unstaked, 0);
+    }
+
+    #[test]
+    fn agaves_rules_allow_a_peer_8_connections_or_16_with_stake() {
+        let mut table = Table::new(QuicLimits::agave_tpu(crate::quic::TpuCapacity::DEFAULT), Refuse);
+        let mut admitted = |peer, peer_type| {
+            (0..20)
+                .filter(|_| connect(&mut table, 1, peer, peer_type).is_ok())
+                .count()
+        };
+        assert_eq!([admitted(1, Unstaked), admitted(2, Staked)], [8, 16]);
+    }
+
+    #[test]
+    fn under_agaves_rules_staked_peers_overflow_into_the_unstaked_connections() {
+        let capacity = crate::quic::TpuCapacity {
+            staked_connections: 2,
+            unstaked_connections: 3,
+            ..crate::quic::TpuCapacity::DEFAULT
+        };
+        let mut table = Table::new(QuicLimits::agave_tpu(capacity), Refuse);
+        let evicted: Vec<usize> = (0..7)
+            .map(|peer| connect(&mut table, 1, peer, Staked).unwrap().evicted.len())
+            .collect();
+        assert_eq!(evicted, [0, 0, 0, 0, 0, 1, 1]);
+        assert_eq!([table.staked, table.unstaked], [2, 3]);
     }
 }

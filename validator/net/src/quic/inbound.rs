@@ -2,7 +2,7 @@
 
 use super::{
     Port,
-    connection_table::{Activity, ConnectionTable, EntryId},
+    connection_table::{Activity, ConnectionTable, EntryId, PeerKey},
 };
 use crate::inbox::{Inbox, PeerStake, PeerStakeOf};
 use quinn::Connection;
@@ -13,6 +13,8 @@ use sundog_types::{Pubkey, lock};
 pub(super) struct Inbound<'a> {
     pub connection: &'a Connection,
     pub peer: Pubkey,
+    /// What the limits count it as.
+    pub key: PeerKey,
     /// Its entry in `table`.
     pub id: EntryId,
     pub port: &'a Port,
@@ -24,7 +26,7 @@ pub(super) struct Inbound<'a> {
 impl Inbound<'_> {
     /// Looks up the peer's current stake.
     pub(crate) fn stake(&self) -> PeerStake {
-        (self.stake_of)(&self.peer)
+        self.port.limits.counted_stake((self.stake_of)(&self.peer))
     }
 
     /// Reports activity to the table, which evicts the connections that have been idle longest.

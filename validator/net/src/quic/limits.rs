@@ -1,5 +1,6 @@
 //! The limits of a QUIC port.
 
+use super::TpuCapacity;
 use crate::inbox::PeerStake;
 use std::time::Duration;
 use sundog_turbine::backlog::STALE_AFTER;
@@ -40,6 +41,10 @@ pub struct QuicLimits {
     pub staked_per_second: u32,
     /// Datagrams per second from a peer with all the stake. In between, the rate grows linearly with the stake.
     pub line_per_second: u32,
+    /// How long a TPU client may be silent (protocol/gulfstream.md#tpu).
+    pub client_idle_timeout: Duration,
+    /// Set on a TPU port that follows Agave's rules.
+    pub capacity: Option<TpuCapacity>,
 }
 
 impl QuicLimits {
@@ -72,6 +77,8 @@ impl QuicLimits {
         unstaked_per_second: 2_000,
         staked_per_second: 20_000,
         line_per_second: 163_840,
+        client_idle_timeout: Duration::from_secs(60),
+        capacity: None,
     };
 
     /// The limits of a TPU port. Agave accepts eight new connections per minute from an IP address, so this backoff
@@ -95,6 +102,32 @@ impl QuicLimits {
         line_per_second: 5_000,
         ..Self::DEFAULT
     };
+
+    /// The limits of a TPU port that follows Agave's rules. Like Agave, it leaves a quarter more room for handshakes, and
+    /// limits how often an address connects, but not how many connections it has.
+    #[must_use]
+    pub const fn agave_tpu(capacity: TpuCapacity) -> Self {
+        let connections = capacity
+            .staked_connections
+            .saturating_add(capacity.unstaked_connections);
+        Self {
+            connections_max: connections.saturating_add(connections.div_ceil(4)),
+            unstaked_connections_max: capacity.unstaked_connections,
+            per_address_max: usize::MAX,
+            per_identity_max: capacity.connections_per_unstaked_peer,
+            client_idle_timeout: Duration::from_secs(30),
+            capacity: Some(capacity),
+            ..Self::TPU
+        }
+    }
+
+    /// A peer's stake, as far as this port counts it.
+    pub(super) fn counted_stake(&self, peer: PeerStake) -> PeerStake {
+        match self.capacity {
+            Some(capacity) => capacity.counted_stake(peer),
+            None => peer,
+        }
+    }
 
     /// The stake-weighted rate of a peer's datagrams. A burst is a tenth of a second's worth, but at least one.
     #[must_use]
@@ -125,9 +158,9 @@ mod tests {
         let rate = |stake, total| {
             QuicLimits::DEFAULT
                 .rate(PeerStake {
-                    known: true,
                     stake,
                     total,
+                    ..PeerStake::default()
                 })
                 .per_second
         };

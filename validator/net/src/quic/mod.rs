@@ -15,6 +15,7 @@
 //! | a transaction is sent, and received | `stream_sender.rs`, `stream_receiver.rs` |
 //! | a peer connects | `acceptor.rs` |
 //! | incoming connections are limited | `connection_table.rs`, with the numbers in `limits.rs` |
+//! | senders are limited under Agave's rules | `quota.rs` |
 //! | outgoing connections are limited and retried | `connection_cache.rs` |
 //! | a full link is told from a lossy one | `congestion/mod.rs` |
 //! | quinn is configured | `transport.rs` |
@@ -34,6 +35,7 @@ mod inbound;
 mod limits;
 mod mtu;
 mod port;
+mod quota;
 mod stateless_reset;
 mod stream_receiver;
 mod stream_sender;
@@ -45,6 +47,7 @@ pub(crate) use closing::CloseReason;
 pub use dialer::Dialer;
 pub use limits::QuicLimits;
 pub use port::Port;
+pub use quota::TpuCapacity;
 
 use crate::tls::TlsError;
 

@@ -1,6 +1,6 @@
 //! The endpoint that a dialer and an acceptor share.
 
-use super::{CloseReason, Protocol, QuicError, QuicLimits, transport};
+use super::{CloseReason, Protocol, QuicError, QuicLimits, connection_table::PeerKey, transport};
 use crate::{
     faults::QuicSocket,
     registry::{Lease, PeerRegistry},
@@ -9,6 +9,7 @@ use crate::{
 };
 use quinn::{ClientConfig, Connection, Endpoint};
 use std::{
+    net::SocketAddr,
     sync::{Arc, Once},
     time::Duration,
 };
@@ -26,6 +27,8 @@ pub struct Port {
     pub(super) traffic: Arc<Traffic>,
     pub(super) mtu_warning: Arc<Once>,
     registry: Option<Arc<PeerRegistry>>,
+    /// Which of a validator's ports it is, if it takes transactions.
+    pub(super) tpu_port: sundog_gulfstream::Port,
 }
 
 impl Port {
@@ -51,6 +54,7 @@ impl Port {
             traffic,
             mtu_warning,
             registry: None,
+            tpu_port: sundog_gulfstream::Port::Tpu,
         })
     }
 
@@ -59,6 +63,15 @@ impl Port {
     pub fn with_registry(self, registry: Arc<PeerRegistry>) -> Self {
         Self {
             registry: Some(registry),
+            ..self
+        }
+    }
+
+    /// Makes it the port for transactions that have already been forwarded. Call it before the port is cloned.
+    #[must_use]
+    pub fn for_forwards(self) -> Self {
+        Self {
+            tpu_port: sundog_gulfstream::Port::TpuForwards,
             ..self
         }
     }
@@ -93,6 +106,18 @@ impl Port {
             return None;
         }
         self.registry.as_deref()
+    }
+
+    /// The host that an address counts as under Agave's rules: its IP address. Only the Sundog nodes on this machine are
+    /// told apart by their ports, so that they do not use up the limits of each other and of the clients.
+    pub(super) fn host_of(&self, address: SocketAddr) -> PeerKey {
+        let ip = address.ip().to_canonical();
+        let is_local_node = ip.is_loopback()
+            && self
+                .registry
+                .as_ref()
+                .is_some_and(|registry| registry.has_tpu_at(address));
+        PeerKey::Host(SocketAddr::new(ip, if is_local_node { address.port() } else { 0 }))
     }
 
     /// Gets a new connection's lease, which is its permission to stay open. Closes the connection instead if the peer

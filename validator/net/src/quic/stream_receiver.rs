@@ -7,15 +7,21 @@ use super::{
     CloseReason, Protocol,
     connection_table::Activity,
     inbound::Inbound,
+    quota::{self, Allowance, Quotas},
     throttle::Throttle,
     transport::{STREAMS_MAX, TRANSACTION_BYTES_MAX},
 };
-use crate::traffic::{Refused, TrafficKind};
+use crate::{
+    inbox::PeerStake,
+    traffic::{Refused, TrafficKind},
+};
 use bytes::Bytes;
 use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use quinn::{Connection, ReadError, RecvStream, VarInt};
-use std::time::Duration;
+use std::{sync::Mutex, time::Duration};
 use sundog_gulfstream::{Source, bundles};
+use sundog_os::clock::Clock;
+use sundog_types::lock;
 use tokio::time::timeout;
 
 /// The most streams of one peer that are read into one batch.
@@ -25,34 +31,75 @@ const STREAM_TIMEOUT: Duration = Duration::from_secs(2);
 /// A stream stays open for a round trip, so a peer gets [`STREAMS_MAX`] more of them for each step of this length.
 const RTT_STEP: Duration = Duration::from_millis(25);
 const RTT_STEPS_MAX: u32 = 16;
+/// The bytes that a connection may have in flight under Agave's rules.
+const AGAVE_RECEIVE_WINDOW: u32 = 8 << 20;
+
+/// What slows the senders of a port down. While we do not read, flow control holds a sender back.
+pub(super) struct Pacing<'a> {
+    pub throttle: &'a Throttle,
+    pub quotas: Option<&'a Mutex<Quotas>>,
+    pub clock: &'a Clock,
+}
+
+impl Pacing<'_> {
+    /// Waits until a sender's quota allows another stream, and returns how many may be read into one batch.
+    async fn wait_for_quota(&self, inbound: &Inbound<'_>, stake: PeerStake) -> u32 {
+        let Some(quotas) = self.quotas else { return BATCH_MAX };
+        loop {
+            let allowance = lock(quotas).allowance(self.clock.now(), inbound.key, stake);
+            match allowance {
+                Allowance::Streams(streams) => return streams.min(BATCH_MAX.into()) as u32,
+                Allowance::Wait(time) => tokio::time::sleep(time).await,
+            }
+        }
+    }
+
+    /// Counts the streams of a batch. An unstaked sender then waits until the node has room for more.
+    async fn count(&self, inbound: &Inbound<'_>, stake: PeerStake, streams: u32) {
+        if let Some(quotas) = self.quotas {
+            lock(quotas).count_streams(self.clock.now(), inbound.key, stake, streams.into());
+        }
+        if stake.stake == 0 {
+            self.throttle.consume(streams, || inbound.inbox.client_interval()).await;
+        }
+    }
+}
 
 /// Delivers transactions to the node until the connection ends, or until the peer violates the protocol.
-pub(super) async fn receive(inbound: &Inbound<'_>, throttle: &Throttle) {
-    let mut streams = Streams::new(inbound.connection);
-    let mut batch = Batch {
-        inbound,
-        transactions: Vec::new(),
-        bundle_messages: Vec::new(),
-    };
+pub(super) async fn receive(inbound: &Inbound<'_>, pacing: &Pacing<'_>) {
+    let connection = inbound.connection;
+    let mut streams = Streams::new(connection);
+    // Agave sets a connection's limit once, from the round trip of its handshake.
+    if pacing.quotas.is_some() {
+        streams.set_limit(quota::concurrent_streams(inbound.stake(), connection.rtt()));
+        connection.set_receive_window(VarInt::from_u32(AGAVE_RECEIVE_WINDOW));
+    }
+
     loop {
-        streams.adapt_limit_to_rtt();
+        if pacing.quotas.is_none() {
+            streams.set_limit(streams_for(connection.rtt()));
+        }
         let Some(first) = streams.next().await else { return };
 
         inbound.set_activity(Activity::Busy);
-        let result = batch.fill(first, &mut streams);
+        let stake = inbound.stake();
+        let streams_max = pacing.wait_for_quota(inbound, stake).await;
+        let mut batch = Batch {
+            inbound,
+            stake,
+            transactions: Vec::new(),
+            bundle_messages: Vec::new(),
+        };
+        let result = batch.fill(first, &mut streams, streams_max);
         batch.deliver();
 
         let Ok(count) = result else {
             inbound.port.traffic.refuse(Refused::Stream);
-            CloseReason::Stream.close(Protocol::Tpu, inbound.connection);
+            CloseReason::Stream.close(Protocol::Tpu, connection);
             return;
         };
         inbound.set_activity(Activity::Idle);
-
-        // While we do not read, flow control holds the client back. Nodes that forward transactions are not throttled.
-        if !inbound.stake().known {
-            throttle.consume(count, || inbound.inbox.client_interval()).await;
-        }
+        pacing.count(inbound, stake, count).await;
     }
 }
 
@@ -80,10 +127,8 @@ impl<'a> Streams<'a> {
         }
     }
 
-    /// Lets a distant peer open more streams, so that it can send as fast as a nearby one. The connection's receive
-    /// window still bounds their bytes.
-    fn adapt_limit_to_rtt(&mut self) {
-        let limit = streams_for(self.connection.rtt());
+    /// Sets how many streams the peer may have open. The connection's receive window still bounds their bytes.
+    fn set_limit(&mut self, limit: u32) {
         if limit != self.limit {
             self.limit = limit;
             self.connection.set_max_concurrent_uni_streams(VarInt::from_u32(limit));
@@ -118,7 +163,7 @@ impl<'a> Streams<'a> {
     }
 }
 
-/// How many streams a peer with this round trip may have open.
+/// How many streams a peer with this round trip may have open. A distant one can then send as fast as a nearby one.
 fn streams_for(rtt: Duration) -> u32 {
     let steps = rtt.as_micros().div_ceil(RTT_STEP.as_micros());
     STREAMS_MAX * steps.clamp(1, RTT_STEPS_MAX.into()) as u32
@@ -130,17 +175,18 @@ struct InvalidStream;
 /// The streams of one peer that are delivered together. A packet may hold several, and a busy client's queue up.
 struct Batch<'a> {
     inbound: &'a Inbound<'a>,
+    stake: PeerStake,
     transactions: Vec<Bytes>,
     bundle_messages: Vec<Bytes>,
 }
 
 impl Batch<'_> {
     /// Adds `first` and the streams that have already arrived behind it. Returns the number of streams.
-    fn fill(&mut self, first: Read, streams: &mut Streams<'_>) -> Result<u32, InvalidStream> {
+    fn fill(&mut self, first: Read, streams: &mut Streams<'_>, streams_max: u32) -> Result<u32, InvalidStream> {
         self.add(first)?;
 
         let mut count = 1;
-        while count < BATCH_MAX
+        while count < streams_max
             && let Some(Some(read)) = streams.next().now_or_never()
         {
             self.add(read)?;
@@ -161,7 +207,7 @@ impl Batch<'_> {
             return Err(InvalidStream);
         }
         // Only a bundle can be this long, and only nodes send bundles.
-        if bytes.len() > TRANSACTION_BYTES_MAX && !self.inbound.stake().known {
+        if bytes.len() > TRANSACTION_BYTES_MAX && !self.stake.known {
             return Err(InvalidStream);
         }
 
@@ -173,29 +219,40 @@ impl Batch<'_> {
     }
 
     /// Moves the batch into the node's inbox.
-    fn deliver(&mut self) {
-        if self.transactions.is_empty() && self.bundle_messages.is_empty() {
-            return;
-        }
-
+    fn deliver(self) {
         let Inbound { peer, port, inbox, .. } = *self.inbound;
-        let transactions = std::mem::take(&mut self.transactions);
-        let bundle_messages = std::mem::take(&mut self.bundle_messages);
-        for bytes in transactions.iter().chain(&bundle_messages) {
+        for bytes in self.transactions.iter().chain(&self.bundle_messages) {
             port.traffic.count(TrafficKind::TpuQuicIn, bytes.len());
         }
 
-        // A peer that gossip knows is a node that forwards transactions. Any other peer is a client.
-        let source = if self.inbound.stake().known {
+        let source = self.source();
+        if !self.transactions.is_empty() {
+            inbox.transactions(source, self.transactions);
+        }
+        if !self.bundle_messages.is_empty() {
+            let source = if self.stake.known {
+                Source::Forwarded(peer)
+            } else {
+                source
+            };
+            inbox.bundle_messages(source, self.bundle_messages);
+        }
+    }
+
+    /// A client may use a node's key, so only the port tells the node itself apart. NAT may have changed its IP address.
+    fn source(&self) -> Source {
+        let Inbound {
+            connection, peer, port, ..
+        } = *self.inbound;
+        if self.stake.tpu_port == Some(connection.remote_address().port()) {
             Source::Forwarded(peer)
+        } else if self.stake.stake > 0 {
+            Source::Staked {
+                identity: peer,
+                port: port.tpu_port,
+            }
         } else {
             Source::Client(Some(peer))
-        };
-        if !transactions.is_empty() {
-            inbox.transactions(source, transactions);
-        }
-        if !bundle_messages.is_empty() {
-            inbox.bundle_messages(source, bundle_messages);
         }
     }
 }

@@ -40,8 +40,6 @@ const DATAGRAM_KEEP_ALIVE: Duration = Duration::from_secs(1);
 pub(super) const TRANSACTION_BYTES_MAX: usize = sundog_types::transaction::V1_BYTES_MAX;
 /// The most open streams on an incoming connection from a nearby peer (protocol/gulfstream.md#tpu).
 pub(super) const STREAMS_MAX: u32 = 128;
-/// How long a TPU client may be silent (protocol/gulfstream.md#tpu).
-const TPU_SERVER_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// A node that forwards transactions must notice soon that a leader is gone.
 const TPU_CLIENT_IDLE_TIMEOUT: Duration = Duration::from_secs(6);
 const TPU_CLIENT_KEEP_ALIVE: Duration = Duration::from_secs(2);
@@ -50,7 +48,8 @@ const TPU_CLIENT_KEEP_ALIVE: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy)]
 enum Side {
     Client,
-    Server,
+    /// With the time for which a TPU client may be silent.
+    Server(Duration),
 }
 
 /// An endpoint that accepts and opens the connections of a protocol.
@@ -77,7 +76,7 @@ pub(super) fn server_config(
 ) -> Result<ServerConfig, QuicError> {
     let mut server = ServerConfig::with_crypto(credentials.server(protocol.alpn())?);
     server
-        .transport_config(transport_config(protocol, Side::Server))
+        .transport_config(transport_config(protocol, Side::Server(limits.client_idle_timeout)))
         .max_incoming(limits.connections_max)
         .migration(false);
     Ok(server)
@@ -130,11 +129,11 @@ fn allow_only_datagrams(config: &mut TransportConfig) {
 fn allow_only_streams(config: &mut TransportConfig, side: Side) {
     let idle_timeout = match side {
         Side::Client => TPU_CLIENT_IDLE_TIMEOUT,
-        Side::Server => TPU_SERVER_IDLE_TIMEOUT,
+        Side::Server(idle_timeout) => idle_timeout,
     };
     let keep_alive = match side {
         Side::Client => Some(TPU_CLIENT_KEEP_ALIVE),
-        Side::Server => None,
+        Side::Server(_) => None,
     };
 
     config

@@ -200,6 +200,13 @@ impl PeerRegistry {
         }
     }
 
+    /// Whether gossip lists this address as a peer's TPU.
+    pub(crate) fn has_tpu_at(&self, address: SocketAddr) -> bool {
+        self.peers
+            .iter()
+            .any(|entry| entry.peer.addresses.tpu_quic == Some(address))
+    }
+
     /// Whether we may dial a peer's Turbine port.
     pub(crate) fn may_dial(&self, identity: &Pubkey) -> bool {
         self.max_peers.is_none() || lock(&self.admission).contains(identity)

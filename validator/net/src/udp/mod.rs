@@ -14,9 +14,11 @@
 mod rate_limiter;
 mod receiver;
 mod sender;
+mod shred_feed;
 
 pub use receiver::receive;
 pub use sender::{Outgoing, OutgoingShred};
+pub use shred_feed::{ShredFeed, ShredReceivers};
 
 use crate::{
     faults::Faults,

@@ -1,6 +1,6 @@
 //! Sends datagrams on the caller's thread, and chooses between QUIC and UDP for each shred.
 
-use super::{DATAGRAM_BYTES_MAX, Endpoint};
+use super::{DATAGRAM_BYTES_MAX, Endpoint, ShredFeed};
 use crate::{
     faults::Delivery,
     quic::Dialer,
@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 use sundog_faults::Flow;
-use sundog_turbine::{Route, backlog::Priority};
+use sundog_turbine::{MirrorKind, Route, backlog::Priority};
 use sundog_types::{Pubkey, peer::Socket};
 
 /// A shred for one peer.
@@ -34,6 +34,8 @@ pub struct Outgoing<E> {
     pub serve_repair: Arc<UdpSocket>,
     /// Votes, and also shreds and transactions for peers without a QUIC connection.
     pub votes: Arc<UdpSocket>,
+    /// `None` if no receiver gets copies of shreds.
+    pub shred_feed: Option<ShredFeed>,
     /// Whether shreds use UDP even if a QUIC connection is open.
     pub shreds_over_udp: bool,
     /// Counts what is sent, and injects faults.
@@ -78,6 +80,18 @@ impl<E: Endpoint> Outgoing<E> {
         self.send_and_count(&self.votes, TrafficKind::TurbineUdpOut, udp_address, &shred);
     }
 
+    /// Copies a shred to the receivers of its feed.
+    pub fn mirror_shred(&self, kind: MirrorKind, shred: &[u8]) {
+        let Some(feed) = &self.shred_feed else { return };
+        for to in feed.receivers.of(kind) {
+            let delivery = self.shell.faults().feed_delivery(shred.len());
+            match self.deliver(delivery, &feed.socket, *to, shred) {
+                Ok(()) => self.shell.traffic().count(TrafficKind::FeedUdpOut, shred.len()),
+                Err(why) => self.shell.traffic().lose(why, 1),
+            }
+        }
+    }
+
     /// Sends transactions to a UDP TPU port. Returns those that are too large for a datagram, and need QUIC.
     #[must_use]
     pub fn send_transactions(&self, to: SocketAddr, transactions: Vec<Bytes>) -> Vec<Bytes> {
@@ -105,8 +119,19 @@ impl<E: Endpoint> Outgoing<E> {
 
     /// Writes a datagram to the socket, unless an injected fault drops or delays it. A delayed one counts as sent.
     fn transmit(&self, socket: &Arc<UdpSocket>, flow: Flow, to: SocketAddr, bytes: &[u8]) -> Result<(), SendFailure> {
+        let delivery = self.shell.faults().delivery(flow, to, bytes.len());
+        self.deliver(delivery, socket, to, bytes)
+    }
+
+    fn deliver(
+        &self,
+        delivery: Delivery,
+        socket: &Arc<UdpSocket>,
+        to: SocketAddr,
+        bytes: &[u8],
+    ) -> Result<(), SendFailure> {
         let faults = self.shell.faults();
-        match faults.delivery(flow, to, bytes.len()) {
+        match delivery {
             Delivery::Now => {
                 socket.send_to(bytes, to).map_err(|_| SendFailure::Socket)?;
             }

@@ -23,7 +23,7 @@ use sundog_gulfstream::{DropReason, Source, Step, VerifiedTransaction, signature
 use sundog_turbine::sync;
 use sundog_turbine::{SendKind, backlog::Priority};
 use sundog_types::{
-    Machine, Now, Pubkey, ShredIndex, Slot, compact::CompactCollect, peer::Peer, peer::Socket,
+    Machine, Now, Pubkey, ShredIndex, Slot, compact::CompactCollect, entry::DeshreddedBatch, peer::Peer, peer::Socket,
     shred::View as ShredView, transaction::encode_transaction,
 };
 
@@ -341,6 +341,7 @@ impl Node {
                     priority,
                 });
             }
+            E::Mirror { shred, kind } => self.out.push(Effect::MirrorShred { shred, kind }),
             E::SendRepair { to, bytes, .. } => self.out.push(Effect::SendUdp {
                 socket: Socket::Repair,
                 to,
@@ -370,8 +371,15 @@ impl Node {
                 parent,
                 batch,
                 first_index,
+                end_index,
                 last_in_slot,
             } => {
+                self.out.push(Effect::Deshredded(DeshreddedBatch {
+                    slot,
+                    shreds: first_index.get()..end_index.get(),
+                    bytes: batch.clone(),
+                }));
+
                 let is_first = first_index == ShredIndex::ZERO;
                 if is_first {
                     self.alpenglow(Alpenglow::FirstBatch(slot, &batch));

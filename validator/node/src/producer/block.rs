@@ -2,16 +2,17 @@
 
 use super::batch::{BATCH_TRANSACTIONS, Batch};
 use super::bundle::ExecutedBundle;
+use super::outbid::trace_outbid;
 use super::ports::{ExecutedBatch, Out, ProducerView};
 use super::tick_queue::Tick;
 use crate::{
-    fee_payer::fee_payer_problem,
+    fee_payer::{fee_payer_problem, is_about_payer},
     job::{Job, replay::BlockStats},
     replay::progress::{Contents, Frozen, NewBlock},
 };
 use solana_transaction_error::TransactionError;
 use std::time::Duration;
-use sundog_gulfstream::{DropReason, Gulfstream, Step, VerifiedTransaction, bundles::Candidate};
+use sundog_gulfstream::{DropReason, Gulfstream, Rejection, Step, VerifiedTransaction, bundles::Candidate};
 use sundog_runtime::{Bank, Executed};
 use sundog_types::{
     Hash, Now, Slot, TickHeight,
@@ -227,13 +228,12 @@ impl WorkingBlock {
                 } else {
                     None
                 };
-                Step::Rejected(problem.unwrap_or_else(|| error.to_string()).into())
+                Step::Rejected(
+                    rejection_for(error),
+                    problem.unwrap_or_else(|| error.to_string()).into(),
+                )
             };
-            if *error == TransactionError::BlockhashNotFound {
-                pool.tracer.mark_expiry(transaction.signature(), step);
-            } else {
-                pool.tracer.mark(transaction.signature(), step);
-            }
+            pool.tracer.mark(transaction.traced_signature(), step);
         }
 
         if processed.is_empty() {
@@ -274,7 +274,8 @@ impl WorkingBlock {
                 continue;
             }
             if !transaction.is_vote() {
-                pool.tracer.mark(transaction.signature(), Step::Executed(self.slot));
+                pool.tracer
+                    .mark(transaction.traced_signature(), Step::Executed(self.slot));
                 non_votes += 1;
             }
             processed.push(transaction.into_transaction());
@@ -320,12 +321,15 @@ impl WorkingBlock {
 
     /// Takes the bank out to freeze it.
     pub(super) fn end(&mut self, now: Now, pool: &mut Gulfstream) -> Box<Bank> {
+        let bank = self.bank.take().expect("a block ends between two batches");
         if !self.left.is_empty() {
             pool.note_full_block();
+            trace_outbid(&bank, &self.contents.transactions, &mut self.left, &mut pool.tracer);
         }
+
         pool.requeue(std::mem::take(&mut self.left));
         self.ended = now;
-        self.bank.take().expect("a block ends between two batches")
+        bank
     }
 
     pub(super) fn complete(mut self, now: Now, last_root: Option<Hash>, stages: &mut Stages) -> NewBlock {
@@ -355,5 +359,13 @@ impl WorkingBlock {
             },
             ended: self.ended,
         }
+    }
+}
+
+const fn rejection_for(error: &TransactionError) -> Rejection {
+    match error {
+        TransactionError::BlockhashNotFound => Rejection::Blockhash,
+        _ if is_about_payer(error) => Rejection::FeePayer,
+        _ => Rejection::Invalid,
     }
 }

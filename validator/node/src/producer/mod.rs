@@ -17,6 +17,7 @@ pub(crate) mod block;
 pub(crate) mod broadcast;
 mod bundle;
 mod early_end;
+mod outbid;
 mod paced_by_poh;
 mod paced_by_timer;
 pub(crate) mod ports;

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{Effect, Input, Node, Notice, Restrictions};
 use sundog_faults::{Diversion, Fault, NodeFaults, Withheld};
+use sundog_gulfstream::Source;
 use sundog_types::{Effects, Machine as _, Now, machine::earliest};
 
 impl Saboteur {
@@ -57,12 +58,14 @@ impl Saboteur {
         // The saboteur's own packets come last, so that no other fault changes them.
         self.diversions.deliver(out);
         if self.is_burst_due(now) {
-            let moment = Moment {
-                now,
-                tip: node.tip(),
-                clock_slot: node.clock_slot(now),
-            };
-            self.flood(&view(node), moment, out);
+            self.flood(&view(node), moment(node, now), out);
+        }
+        if self.congester.due.is_some_and(|due| now.reached(due)) {
+            let packets = self.congest(&view(node), moment(node, now), out);
+            if !packets.is_empty() {
+                let source = Source::Forwarded(node.identity());
+                self.handle(node, now, Input::Transactions { source, packets }, out);
+            }
         }
     }
 
@@ -87,6 +90,14 @@ impl Saboteur {
 
 fn notify(node: &mut Node, notice: Notice) {
     node.handle(node.now, Input::Notice(notice), &mut Vec::new());
+}
+
+fn moment(node: &Node, now: Now) -> Moment {
+    Moment {
+        now,
+        tip: node.tip(),
+        clock_slot: node.clock_slot(now),
+    }
 }
 
 fn view(node: &Node) -> NodeView<'_> {

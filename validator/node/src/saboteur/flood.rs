@@ -124,6 +124,11 @@ impl Flooder {
     }
 }
 
+/// Whether the node has lamports to spare for the fees of a fault's transactions.
+pub(super) fn can_afford(node: &NodeView<'_>, bank: &Bank) -> bool {
+    bank.balance(&node.config.identity) > RESERVE_LAMPORTS
+}
+
 /// Makes the packets of a burst.
 struct Forger<'a> {
     node: &'a NodeView<'a>,
@@ -143,7 +148,7 @@ impl Forger<'_> {
             .find_map(|leader| peers.iter().find(|peer| peer.identity == leader))
             .or(peers.first())?;
         let address = leader.addresses.tpu_quic?;
-        if self.bank.balance(&me) <= RESERVE_LAMPORTS {
+        if !can_afford(self.node, self.bank) {
             return None;
         }
 

@@ -3,6 +3,7 @@
 //!
 //! The methods that drive the node are in `driver.rs`. The other files see only a [`NodeView`] of it.
 
+mod congestion;
 mod diversions;
 mod driver;
 mod flood;
@@ -17,12 +18,13 @@ pub(crate) use tampering::BlockTampering;
 
 use crate::{Done, Effect, Input, Job, Replay, ShredJob, Start};
 use bytes::Bytes;
+use congestion::Congester;
 use diversions::Diversions;
 use flood::Flooder;
 use lag::Lag;
 use std::time::Duration;
 use sundog_faults::{Fault, NodeFaults, Withheld};
-use sundog_turbine::{FecSet, Route, sync};
+use sundog_turbine::{FecSet, MirrorKind, Route, sync};
 use sundog_types::{
     Effects, HardForks, Now, Pubkey, Slot,
     alpenglow::Marker,
@@ -50,6 +52,7 @@ pub struct Saboteur {
     duplicate_recipients: BoundedMap<Slot, Vec<Pubkey>>,
     diversions: Diversions,
     flooder: Flooder,
+    congester: Congester,
     lag: Lag,
     withheld_votes: WithheldVotes,
     /// The packets that were sent under a truncation fault.
@@ -66,6 +69,7 @@ impl Default for Saboteur {
             duplicate_recipients: BoundedMap::new(EQUIVOCATIONS_MAX, Evict::Lowest),
             diversions: Diversions::default(),
             flooder: Flooder::default(),
+            congester: Congester::default(),
             lag: Lag::default(),
             withheld_votes: WithheldVotes::default(),
             packets: 0,
@@ -90,6 +94,7 @@ impl Saboteur {
         self.targets = Targets::of(&node_faults);
         self.lag.set(node_faults.lag().unwrap_or_default(), slot_time);
         self.flooder.set(now, &node_faults);
+        self.congester.set(now, &node_faults);
         self.withheld_votes.is_on = node_faults.has(&Fault::Withhold { what: Withheld::Votes });
         self.node_faults = node_faults;
     }
@@ -133,7 +138,7 @@ impl Saboteur {
 
     /// When a fault next has something to do.
     fn due(&self) -> Option<Now> {
-        earliest(self.flooder.due, self.lag.due())
+        earliest(earliest(self.flooder.due, self.congester.due), self.lag.due())
     }
 
     fn is_burst_due(&self, now: Now) -> bool {
@@ -146,6 +151,26 @@ impl Saboteur {
             .targets
             .among(node.peers, node.config.identity, &self.targets.members);
         self.flooder.burst(node, moment, &peers, out);
+    }
+
+    /// Sends the fillers that are due to their leaders, and returns those for our own slots.
+    fn congest(&mut self, node: &NodeView<'_>, moment: Moment, out: &mut Effects<Effect>) -> Vec<Bytes> {
+        let mut own = Vec::new();
+        for (leader, transactions) in self.congester.take_due(node, moment) {
+            if leader == node.config.identity {
+                own.extend(transactions);
+            } else if self.targets.members.contains(&leader)
+                && let [peer] = self.targets.among(node.peers, node.config.identity, &[leader])[..]
+                && let Some(address) = peer.addresses.tpu_quic
+            {
+                out.push(Effect::SendTransactions {
+                    to: leader,
+                    address,
+                    transactions,
+                });
+            }
+        }
+        own
     }
 
     fn withholds_shreds(&self) -> bool {
@@ -167,6 +192,7 @@ impl Saboteur {
                 }
                 Effect::Run(Job::Replay(replay)) if self.node_faults.has(&Fault::Diverge) => diverge(replay),
                 Effect::SendShred { .. }
+                | Effect::MirrorShred { .. }
                 | Effect::SendUdp {
                     socket: Socket::ServeRepair,
                     ..
@@ -238,6 +264,15 @@ impl Saboteur {
         let Some(sets) = duplicates.pop() else { return };
         let recipients = self.duplicate_recipients.get(&slot).map_or(&[][..], Vec::as_slice);
         self.send_directly(node, recipients, &sets, out);
+
+        // A shred feed gets both versions.
+        if !self.withholds_shreds() {
+            let shreds = sets.iter().flat_map(|set| set.data.iter().chain(&set.code));
+            out.extend(shreds.map(|shred| Effect::MirrorShred {
+                shred: shred.payload().clone(),
+                kind: MirrorKind::Own,
+            }));
+        }
 
         // Without retransmission, the other members would never see the duplicate block. One coding shred of each FEC
         // set stands in for what a Turbine tree would bring them.

@@ -11,7 +11,7 @@ pub(crate) struct NodeView<'a> {
     pub(crate) peers: &'a [Peer],
 }
 
-/// Where consensus stands. Only floods need this, so it is not computed for every input.
+/// Where consensus stands. Only floods and congestion need this, so it is not computed for every input.
 #[derive(Clone, Copy)]
 pub(crate) struct Moment {
     pub(crate) now: Now,

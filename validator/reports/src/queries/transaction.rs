@@ -41,6 +41,9 @@ pub struct Mark {
     pub peer: Option<NodeId>,
     /// How well it explains why the transaction did not land, or 0 if nothing went wrong here.
     pub blame: u8,
+    /// If it was outbid, the lowest compute unit price that would have won, in micro-lamports.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub winning_price: Option<u64>,
     /// The later times at which the same thing happened.
     pub repeats: Vec<Occurrence>,
 }
@@ -72,6 +75,7 @@ pub enum MarkKind {
     Forwarded,
     Held,
     Executed,
+    Outbid,
     Dropped,
     Duplicate,
     BundleFailed,

@@ -81,6 +81,7 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
                 show(elapsed, plain("timing", details));
             }
             Record::LeadWithoutVote => show(elapsed, plain("setting", "the node leads without a vote".to_owned())),
+            Record::AgaveTpu { .. } => show(elapsed, plain("setting", "the TPU follows Agave's rules".to_owned())),
             Record::Full => show(elapsed, plain("full", "the recording reached its limit".to_owned())),
             Record::Outcome { .. } => {}
             Record::Row(..) | Record::Start(_) => bail!("it is damaged"),
@@ -177,6 +178,7 @@ fn describe_source(source: Source) -> String {
     match source {
         Source::Client(None) => "from a client".to_owned(),
         Source::Client(Some(client)) => format!("from client {client}"),
+        Source::Staked { identity, .. } => format!("from staked client {identity}"),
         Source::Forwarded(peer) => format!("forwarded by {peer}"),
         Source::Vote => "on the vote port".to_owned(),
     }

@@ -15,6 +15,7 @@ use std::{
     path::Path,
     sync::Arc,
 };
+use sundog_gulfstream::TpuRules;
 use sundog_ledger::MemoryStore;
 use sundog_node::{Done, Effect, Event, Notice, transactions_batch};
 use sundog_types::{
@@ -98,6 +99,7 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
         match record {
             Some(Record::Timing(timing)) => boot.timing = timing.into(),
             Some(Record::LeadWithoutVote) => boot.leads_without_vote = true,
+            Some(Record::AgaveTpu { relays_staked }) => boot.tpu_rules = TpuRules::Agave { relays_staked },
             _ => break,
         }
         record = reader.read()?;

@@ -15,6 +15,7 @@ use std::{
     path::{Path, PathBuf},
     sync::Arc,
 };
+use sundog_gulfstream::TpuRules;
 use sundog_node::{Boot, Done, Effect, Input, Job, Notice};
 use sundog_storage::disk;
 use sundog_types::{Now, compact::CompactSort, store::Space};
@@ -82,6 +83,9 @@ impl Writer {
         writer.write(&Record::Start(Box::new(Start::of(boot, now))));
         if boot.leads_without_vote {
             writer.write(&Record::LeadWithoutVote);
+        }
+        if let TpuRules::Agave { relays_staked } = boot.tpu_rules {
+            writer.write(&Record::AgaveTpu { relays_staked });
         }
         writer.write(&Record::Timing(boot.timing.into()));
         boot.store = Arc::new(MemoizingStore(Arc::clone(&boot.store)));

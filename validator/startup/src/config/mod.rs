@@ -15,9 +15,10 @@ pub mod limits;
 mod ports;
 mod remote;
 mod settings;
+pub mod tpu;
 
 pub use file::documented_defaults;
-pub use settings::{LogFormat, Settings};
+pub use settings::{LogFormat, Settings, TpuMode};
 
 use entrypoints::Entrypoint;
 use std::{
@@ -177,6 +178,7 @@ impl Settings {
                 self.gossip_pull_items_min == Some(0),
                 "gossip-pull-items-min is 0, so pull filters would be useless; set it to at least 1, or omit it",
             ),
+            tpu::contradiction(self),
             limits::zero(self)
                 .map(|key| format!("{key} is 0, so nothing would get through; set it to at least 1, or omit it")),
         ];

@@ -121,6 +121,14 @@ pub enum LogFormat {
     Json,
 }
 
+/// Whose rules a TPU follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum TpuMode {
+    Open,
+    Agave,
+}
+
 settings! {
     /// The node's identity: a keypair file in Solana's JSON format, created by `sundog keygen`.
     identity: PathBuf as "FILE";
@@ -159,7 +167,8 @@ settings! {
     tvu_port: u16 as "PORT" = 8_001;
     /// TVU port for shreds over QUIC.
     tvu_quic_port: u16 as "PORT" = 8_005;
-    /// TPU port for transactions over UDP, one per datagram, as sent by older clients.
+    /// TPU port for transactions over UDP, one per datagram, as sent by older clients. Under Agave's rules, it takes
+    /// forwarded transactions over QUIC instead.
     tpu_port: u16 as "PORT" = 8_007;
     /// TPU port for transactions over QUIC.
     tpu_quic_port: u16 as "PORT" = 8_003;
@@ -286,6 +295,38 @@ settings! {
     /// Maximum number of peers to keep QUIC connections with, preferring entrypoints and then stake. The others get
     /// shreds and transactions over UDP. Clients, bulk sync and Alpenglow's votes do not count. Default: no limit.
     max_peers: usize as "COUNT";
+    /// How the TPU treats senders. `open` relays everybody's transactions to the leaders. `agave` has Agave's rules: only
+    /// QUIC, quotas by stake, and no relaying without `staked-nodes-overrides`. Default: open, or agave under the name
+    /// `agave-validator`.
+    tpu_rules: TpuMode as "RULES";
+    /// A YAML file that gives stake to senders on the TPU: `staked_map_id: {ADDRESS: LAMPORTS}`. Under Agave's rules, it
+    /// also makes the node relay the transactions of staked senders.
+    staked_nodes_overrides: PathBuf as "FILE";
+    /// The TPU's capacity under Agave's rules, in streams per millisecond. The quotas shrink as the load nears it, which
+    /// takes a value of about 5 on a laptop. Default: 500.
+    tpu_max_streams_per_ms: u64 as "COUNT";
+    /// New TPU connections per minute from one IP address, under Agave's rules. Ten times as many may come at once.
+    /// Default: 8.
+    tpu_max_connections_per_ipaddr_per_minute: u32 as "COUNT";
+    /// TPU connections of one staked identity, under Agave's rules. Default: 16.
+    tpu_max_connections_per_staked_peer: usize as "COUNT";
+    /// TPU connections of one unstaked IP address, under Agave's rules. Default: 8.
+    tpu_max_connections_per_unstaked_peer: usize as "COUNT";
+    /// TPU connections of all staked senders, under Agave's rules. Default: 2000.
+    tpu_max_staked_connections: usize as "COUNT";
+    /// TPU connections of all unstaked senders, under Agave's rules; 0 refuses them. Default: 3000.
+    tpu_max_unstaked_connections: usize as "COUNT";
+    /// Connections of all staked senders to the forwards port, under Agave's rules. Default: 5000.
+    tpu_max_fwd_staked_connections: usize as "COUNT";
+    /// Connections of all unstaked senders to the forwards port, under Agave's rules. Default: 0, which refuses them.
+    tpu_max_fwd_unstaked_connections: usize as "COUNT";
+    /// UDP addresses that get a copy of every shred of this node's own blocks. Repeat the flag, or separate with commas.
+    /// With it on every leader, a reader gets the whole chain.
+    #[arg(long = "shred-receiver-address", value_delimiter = ',')]
+    shred_receiver_addresses: Vec<String> as "HOST:PORT" = Vec::new();
+    /// UDP addresses that get a copy of every shred that this node receives through Turbine from other leaders.
+    #[arg(long = "shred-retransmit-receiver-address", value_delimiter = ',')]
+    shred_retransmit_receiver_addresses: Vec<String> as "HOST:PORT" = Vec::new();
     /// The format of the log: `text`, or `json` for one object on each line. Default: text.
     log_format: LogFormat as "FORMAT" = LogFormat::Text;
     /// Size in mebibytes at which the file of --log is rotated to FILE.1, or to the next number if another program has

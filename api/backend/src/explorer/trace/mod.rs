@@ -1,5 +1,6 @@
 //! One transaction's path through this node: its steps in Gulf Stream, and each block that holds it.
 
+pub(crate) mod expiry;
 pub(crate) mod steps;
 
 use crate::explorer::{
@@ -87,11 +88,17 @@ pub(crate) fn read(
         .filter_map(|slot| numbering.reachable(slot.get()))
         .map(RpcSlot::new)
         .collect();
-    let is_queued = blocks.is_empty() && marks.iter().any(|mark| mark.step == Step::Held);
+    let mut steps = steps::list(marks, &forks);
+    let is_expired = blocks.iter().all(|block| block.fate == Fate::Abandoned) && expiry::has_expired(marks, view);
+    if is_expired {
+        steps::add_expiry(&mut steps, marks);
+    }
+
+    let is_queued = blocks.is_empty() && !is_expired && marks.iter().any(|mark| mark.step == Step::Held);
     let queue = is_queued.then(|| view.leader_queue());
     Ok(TransactionReport {
         bundle: None,
-        steps: steps::list(marks, &forks),
+        steps,
         blocks,
         rejection: None,
         queue,

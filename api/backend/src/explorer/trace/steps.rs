@@ -1,10 +1,11 @@
 //! Puts Gulf Stream's record of a transaction into words: received, forwarded, executed or dropped.
 
 use crate::explorer::{forks::Forks, mechanisms::gulfstream::leader_slot_at_forward};
-use sundog_gulfstream::{DropReason, Mark, Source, Step};
+use sundog_gulfstream::{Contest, DropReason, Mark, Outbid, Source, Step};
 use sundog_reports::{
     queries::{
         NodeId,
+        text::grouped,
         transaction::{Mark as TracedStep, MarkKind, Occurrence},
     },
     telemetry::Failure,
@@ -32,10 +33,29 @@ pub(super) fn list(marks: &[Mark], forks: &Forks<'_>) -> Vec<TracedStep> {
     distinct.into_iter().map(|(_, traced)| traced).collect()
 }
 
+/// Ends the steps of a transaction that can no longer land. A leader notices the expiry only when it has room for it.
+pub(super) fn add_expiry(steps: &mut Vec<TracedStep>, marks: &[Mark]) {
+    for step in steps.iter_mut().filter(|step| step.kind == MarkKind::Outbid) {
+        step.blame = BLAME_LIKELY;
+    }
+    if marks.iter().any(Mark::is_expiry) {
+        return;
+    }
+
+    steps.push(TracedStep {
+        // The time of the expiry is not recorded, so it gets that of the last step.
+        at: marks.last().map_or(0, |mark| mark.unix_ms),
+        kind: MarkKind::Dropped,
+        words: "saw its blockhash expire before it landed".to_owned(),
+        blame: BLAME_WEAK,
+        ..TracedStep::default()
+    });
+}
+
 /// Adds the step for a drop if it is missing. A busy node evicts its marks sooner than its failures.
 pub(super) fn restore_drop(steps: &mut Vec<TracedStep>, marks: &[Mark], failure: &Failure) {
     let is_same = |mark: &Mark| match &mark.step {
-        Step::Rejected(why) => why[..] == failure.why,
+        Step::Rejected(_, why) => why[..] == failure.why,
         Step::Dropped(why) => why.words() == failure.why,
         _ => false,
     };
@@ -67,13 +87,11 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
         peer: Some(NodeId::of(peer)),
         ..step(MarkKind::Received, "received it from")
     };
-    let is_node = |identity| forks.view.peers.iter().any(|peer| peer.identity == identity);
 
     match &mark.step {
         Step::Submitted => step(MarkKind::Submitted, "received it over RPC"),
         Step::Received(Source::Forwarded(peer)) => received_from(peer),
-        // A node sends the transactions from its RPC as any client does.
-        Step::Received(Source::Client(Some(peer))) if is_node(*peer) => received_from(peer),
+        Step::Received(Source::Staked { .. }) => step(MarkKind::Received, "received it from a staked client"),
         Step::Received(_) => step(MarkKind::Received, "received it from a client"),
         Step::Forwarded(leader) => {
             let slot = leader_slot_at_forward(forks.view, leader, mark.unix_ms).map(|slot| forks.number(slot));
@@ -91,7 +109,7 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
                 ..step(MarkKind::Executed, &format!("executed it in slot {number}"))
             }
         }
-        Step::Rejected(why) => {
+        Step::Rejected(_, why) => {
             let blame = if mark.is_expiry() { BLAME_LIKELY } else { BLAME_CERTAIN };
             let words = format!("could not include it in its block: {}", why.trim_end_matches('.'));
             TracedStep {
@@ -99,6 +117,16 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
                 ..step(MarkKind::Dropped, &words)
             }
         }
+        Step::Outbid(outbid) => TracedStep {
+            // It stays queued for the next block, unless it lost its place in the queue.
+            blame: if outbid.contest == Contest::Queue {
+                BLAME_LIKELY
+            } else {
+                0
+            },
+            winning_price: Some(outbid.winning_price),
+            ..step(MarkKind::Outbid, &outbid_words(outbid, forks))
+        },
         Step::Dropped(DropReason::Duplicate) => step(MarkKind::Duplicate, "ignored a copy of it"),
         Step::Dropped(why) => {
             let is_incidental = matches!(
@@ -112,4 +140,17 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
             }
         }
     }
+}
+
+fn outbid_words(outbid: &Outbid, forks: &Forks<'_>) -> String {
+    let place = match outbid.contest {
+        Contest::Queue => "in its full queue".to_owned(),
+        Contest::Block(slot) => format!("for its full block in slot {}", forks.number(slot)),
+        Contest::Account(slot, account) => format!("for the account {account} in slot {}", forks.number(slot)),
+    };
+    format!(
+        "saw it outbid {place}: it pays {} micro-lamports per compute unit, and {} would have won",
+        grouped(outbid.price),
+        grouped(outbid.winning_price)
+    )
 }

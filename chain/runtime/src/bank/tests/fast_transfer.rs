@@ -390,6 +390,26 @@ fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all(
 }
 
 #[test]
+fn a_leader_reserves_the_same_for_a_random_transfer_on_the_fast_path_as_on_the_general_path() {
+    let genesis = localnet(64);
+    for rules in [Rules::V3_1, Rules::V4_4] {
+        let bank = start_under(&keyed(rules, &genesis), &genesis);
+        let mut dice = Dice(31);
+        let mut on_fast_path = 0;
+        for _ in 0..20_000 {
+            let transaction = transaction(&mut dice, &[bank.last_blockhash()]);
+            assert_eq!(
+                bank.reservation(&transaction),
+                bank.general_reservation(&transaction),
+                "{transaction:?}"
+            );
+            on_fast_path += usize::from(crate::svm::FastTransfer::read(&transaction, &bank.state.features).is_some());
+        }
+        assert!(on_fast_path > 5_000, "{on_fast_path}");
+    }
+}
+
+#[test]
 fn a_transfer_loads_142_bytes_under_simd_0186_and_14_without() {
     let feature = crate::rules::gates::formalize_loaded_transaction_data_size::ID;
     for (off, bytes) in [(None, 142), (Some(feature), 14)] {

@@ -134,6 +134,21 @@ enum Verb {
         #[command(flatten)]
         args: SetIdentityArgs,
     },
+    /// Give a client a place in the network: ports of its own for each node's RPC and TPU.
+    ///
+    /// Point the client at one of the RPC URLs that this prints. Its traffic then has the delay of its region, and the
+    /// faults that `link NAME NODE` sets. cluster.json lists its addresses until the localnet stops.
+    #[command(after_help = "Examples:
+  sundog localnet client bot --region tokyo
+  sundog localnet link bot 2 --delay 120 --loss 5")]
+    Client {
+        /// A name for it, such as bot.
+        #[arg(value_parser = sundog_faults::notation::client)]
+        name: String,
+        /// The client's region, on a localnet with --regions.
+        #[arg(long)]
+        region: Option<Region>,
+    },
     #[command(flatten)]
     Order(NodeOrder),
     #[command(flatten)]
@@ -203,6 +218,7 @@ impl Verb {
     fn needs_processes(&self) -> Option<String> {
         match self {
             Self::Logs { .. } => Some("logs".to_owned()),
+            Self::Client { .. } => Some("client".to_owned()),
             Self::SetIdentity { .. } => Some("set-identity".to_owned()),
             Self::Order(NodeOrder::Add { .. }) => Some("add".to_owned()),
             Self::Order(NodeOrder::Restart { .. }) => Some("restart".to_owned()),
@@ -240,6 +256,13 @@ impl Verb {
             Self::Logs { node, lines } => logs(layout, *node, *lines),
             Self::Save { name } => ask(format!("saving {name}"), Request::Save { name: name.clone() }),
             Self::Restore { name } => ask(format!("restoring {name}"), Request::Restore { name: name.clone() }),
+            Self::Client { name, region } => {
+                let request = Request::PlaceClient {
+                    name: name.clone(),
+                    region: *region,
+                };
+                ask(format!("opening the ports of {name}"), request)
+            }
             Self::SetIdentity { node, args } => args.apply_to_node(layout, *node).map(say),
             Self::Order(NodeOrder::Add { sol, region, setup }) => add(layout, called, *sol, *region, setup),
             Self::Order(NodeOrder::Restart {

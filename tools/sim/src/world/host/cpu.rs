@@ -2,6 +2,7 @@
 
 use crate::world::config::{HASHES_PER_TICK, TICKS_PER_SLOT};
 use solana_account::ReadableAccount as _;
+use solana_sdk_ids::zk_elgamal_proof_program;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, num::NonZeroU64, time::Duration};
 use sundog_node::Done;
@@ -91,7 +92,12 @@ impl Cpu {
     }
 
     fn run(&mut self, bank: &Bank, transaction: &VersionedTransaction, units: u64) -> Duration {
-        if is_simple_vote(transaction) {
+        // Only the fillers of `congest` call this program. It charges their units, and fails before it does any work.
+        let is_filler = transaction
+            .message
+            .static_account_keys()
+            .contains(&zk_elgamal_proof_program::ID);
+        if is_filler || is_simple_vote(transaction) {
             return Duration::ZERO;
         }
 

@@ -75,6 +75,8 @@ impl Host {
                 hashes_per_second: self.cpu.hashes_per_second(),
             },
             leads_without_vote: self.leads_without_vote,
+            tpu_rules: self.tpu_rules,
+            mirrors: Default::default(),
             seed,
         }
     }

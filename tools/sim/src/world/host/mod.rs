@@ -41,6 +41,8 @@ pub struct Host {
     pub is_voter: bool,
     /// Whether the node leads although none of its votes has landed.
     pub leads_without_vote: bool,
+    /// How its TPU treats clients, from its next start.
+    pub tpu_rules: sundog_gulfstream::TpuRules,
     /// What the node does if it starts without a tower file.
     pub tower_policy: TowerPolicy,
     /// The node's settings for a coordinated restart.
@@ -67,6 +69,7 @@ impl Host {
             vote: Arc::new(Keypair::new_from_array(rng.r#gen())),
             is_voter: stake > 0,
             leads_without_vote: false,
+            tpu_rules: sundog_gulfstream::TpuRules::Open,
             tower_policy: TowerPolicy::default(),
             restart: RestartOrder::default(),
             process: Process {

@@ -62,6 +62,7 @@ mirror! {
         Downgrade,
         Pace { percent: u8 },
         SlowCpu { factor: u16 },
+        Congest { accounts: Vec<String>, price: u32 },
     }
 }
 

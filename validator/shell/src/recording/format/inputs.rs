@@ -289,5 +289,14 @@ mirror! {
         Client(identity: Option<Pubkey>),
         Forwarded(identity: Pubkey),
         Vote,
+        Staked { identity: Pubkey, port: Port },
+    }
+}
+
+mirror! {
+    #[derive(Clone, Copy)]
+    enum Port for sundog_gulfstream::Port {
+        Tpu,
+        TpuForwards,
     }
 }

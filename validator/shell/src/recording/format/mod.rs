@@ -105,6 +105,10 @@ pub(crate) enum Record {
     Timing(Timing),
     /// The node does not wait for a vote of its own before it leads.
     LeadWithoutVote,
+    /// The node's TPU follows Agave's rules.
+    AgaveTpu {
+        relays_staked: bool,
+    },
 }
 
 mirror! {

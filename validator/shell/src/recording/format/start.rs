@@ -103,9 +103,12 @@ impl Start {
             },
             sync: self.sync.into(),
             retention: self.retention.into(),
-            // These two have records of their own.
+            // These have records of their own.
             timing: Default::default(),
             leads_without_vote: false,
+            tpu_rules: sundog_gulfstream::TpuRules::Open,
+            // A shred feed changes none of the node's decisions.
+            mirrors: Default::default(),
             health_distance_slots: self.health_distance_slots,
             seed: self.seed,
         })

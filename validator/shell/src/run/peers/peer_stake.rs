@@ -4,46 +4,94 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use std::{collections::HashMap, sync::Arc};
 use sundog_net::inbox::{PeerStake, PeerStakeOf};
 use sundog_node::View;
-use sundog_types::{Pubkey, peer::Peer};
+use sundog_storage::stake_overrides::StakeOverrides;
+use sundog_types::{Pubkey, peer::Peer, stakes::EpochStakes};
 
-/// The peers of a view, by identity.
+/// The peers and stakes of a view, by identity.
 #[derive(Default)]
 struct Index {
     peers: Arc<Vec<Peer>>,
-    stakes: HashMap<Pubkey, u64>,
+    epoch_stakes: Arc<EpochStakes>,
+    /// Their totals are not filled in.
+    entries: HashMap<Pubkey, PeerStake>,
     total: u64,
 }
 
 impl Index {
-    fn new(peers: &Arc<Vec<Peer>>) -> Self {
-        let stakes = peers.iter().map(|peer| (peer.identity, peer.stake)).collect();
-        let total = peers.iter().fold(0u64, |sum, peer| sum.saturating_add(peer.stake));
+    fn new(peers: Arc<Vec<Peer>>, epoch_stakes: Arc<EpochStakes>, overrides: &StakeOverrides) -> Self {
+        let mut entries: HashMap<Pubkey, PeerStake> = HashMap::new();
+        for (identity, stake) in epoch_stakes.by_node() {
+            entries.entry(identity).or_default().stake = stake;
+        }
+        for peer in peers.iter() {
+            let entry = entries.entry(peer.identity).or_default();
+            entry.known = true;
+            entry.tpu_port = peer.addresses.tpu_quic.map(|address| address.port());
+            entry.stake = entry.stake.max(peer.stake);
+        }
+        for (identity, stake) in overrides {
+            entries.entry(*identity).or_default().stake = *stake;
+        }
+
+        let total = entries.values().map(|entry| entry.stake).fold(0, u64::saturating_add);
         Self {
-            peers: Arc::clone(peers),
-            stakes,
+            peers,
+            epoch_stakes,
+            entries,
             total,
+        }
+    }
+
+    fn get(&self, identity: &Pubkey) -> PeerStake {
+        PeerStake {
+            total: self.total,
+            ..self.entries.get(identity).copied().unwrap_or_default()
         }
     }
 }
 
-/// Returns a function that looks up stakes in the newest view. It rebuilds its index only when the peer list changes.
+/// Returns a function that looks up stakes in the newest view. It rebuilds its index only when the peers or the stakes
+/// change.
 #[must_use]
-pub(crate) fn lookup(view: Arc<ArcSwapOption<View>>) -> Arc<PeerStakeOf> {
+pub(crate) fn lookup(view: Arc<ArcSwapOption<View>>, overrides: StakeOverrides) -> Arc<PeerStakeOf> {
     let cache = ArcSwap::<Index>::default();
     Arc::new(move |identity| {
         let mut index = cache.load_full();
-        if let Some(view) = view.load().as_ref()
-            && !Arc::ptr_eq(&view.peers, &index.peers)
-        {
-            index = Arc::new(Index::new(&view.peers));
-            cache.store(Arc::clone(&index));
+        if let Some(view) = view.load().as_ref() {
+            let epoch_stakes = view.finalized.current_epoch_stakes();
+            if !Arc::ptr_eq(&view.peers, &index.peers) || !Arc::ptr_eq(&epoch_stakes, &index.epoch_stakes) {
+                index = Arc::new(Index::new(Arc::clone(&view.peers), epoch_stakes, &overrides));
+                cache.store(Arc::clone(&index));
+            }
         }
-
-        let stake = index.stakes.get(identity).copied();
-        PeerStake {
-            known: stake.is_some(),
-            stake: stake.unwrap_or(0),
-            total: index.total,
-        }
+        index.get(identity)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_types::stakes::VoteStake;
+
+    #[test]
+    fn an_override_gives_stake_to_any_key_and_replaces_that_of_a_validator() {
+        let [kept, removed, client] = [1, 2, 3].map(|byte| Pubkey::from([byte; 32]));
+        let by_vote_account = [kept, removed]
+            .map(|node| {
+                (
+                    node,
+                    VoteStake {
+                        node,
+                        authorized_voter: node,
+                        stake: 100,
+                    },
+                )
+            })
+            .into();
+        let overrides = StakeOverrides::from([(removed, 0), (client, 50)]);
+        let index = Index::new(Arc::default(), Arc::new(EpochStakes { by_vote_account }), &overrides);
+
+        assert_eq!([kept, removed, client].map(|key| index.get(&key).stake), [100, 0, 50]);
+        assert_eq!(index.get(&client).total, 150);
+    }
 }

@@ -7,6 +7,7 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
 use sundog_ledger::Ledger;
+use sundog_net::udp::ShredReceivers;
 use sundog_node::{
     Boot, BootError, GossipSettings, RestartOrder, Retention, SyncBounds, Timing, TowerPolicy, Voter,
     failover::SavedVotes,
@@ -17,7 +18,11 @@ use sundog_startup::{
         fetch::{self, FetchError},
         joining, reachability, rejoin,
     },
-    config::{Settings, limits::packet_limits},
+    config::{
+        Settings,
+        limits::packet_limits,
+        tpu::{TpuSettings, tpu_rules},
+    },
 };
 use sundog_storage::{
     files,
@@ -27,6 +32,7 @@ use sundog_storage::{
     store::{FjallStore, OpenError},
     tower_file::TowerFile,
 };
+use sundog_turbine::Mirrors;
 use sundog_types::{Pubkey, Slot, peer::Addresses};
 
 /// A validator's keys, chain and store.
@@ -41,6 +47,8 @@ pub(crate) struct Startup<'a> {
     pub chain: Chain,
     pub store: Arc<FjallStore>,
     pub disk: Disk,
+    pub tpu: TpuSettings,
+    pub shred_receivers: ShredReceivers,
     restart: RestartOrder,
 }
 
@@ -49,6 +57,11 @@ impl<'a> Startup<'a> {
     pub(crate) fn open(settings: &'a Settings, options: &'a Options) -> anyhow::Result<Self> {
         let ledger_path = settings.ledger.as_deref().context("no ledger")?;
         reachability::check(settings)?;
+        let tpu = TpuSettings::read(settings)?;
+        let shred_receivers = ShredReceivers::resolve(
+            &settings.shred_receiver_addresses(),
+            &settings.shred_retransmit_receiver_addresses(),
+        )?;
         files::make_directory(ledger_path)?;
         // Taking the lock marks the directory as a ledger, unless it has somebody else's files under a ledger's names.
         ledger_files::hold(ledger_path).map_err(|problem| OpenError::new(ledger_path, problem))?;
@@ -95,6 +108,8 @@ impl<'a> Startup<'a> {
             chain,
             store,
             disk,
+            tpu,
+            shred_receivers,
             restart,
         })
     }
@@ -129,6 +144,7 @@ impl<'a> Startup<'a> {
             store: Arc::clone(&self.store),
             restart: self.restart.clone(),
             addresses,
+            mirrors: self.shred_receivers.mirrors(),
             timing: timing::measure(self.settings, &self.genesis),
         }
     }
@@ -141,6 +157,7 @@ pub(crate) struct BootTemplate {
     store: Arc<FjallStore>,
     restart: RestartOrder,
     addresses: Addresses,
+    mirrors: Mirrors,
     pub timing: Timing,
 }
 
@@ -174,6 +191,8 @@ impl BootTemplate {
             health_distance_slots: settings.health_distance_slots(),
             timing: self.timing,
             leads_without_vote: !settings.wait_for_vote(),
+            tpu_rules: tpu_rules(settings),
+            mirrors: self.mirrors,
             seed: random_seed(),
         }
     }

@@ -7,13 +7,16 @@ use sundog_backend::handles::shell::Shell;
 use sundog_faults::Flow;
 use sundog_net::{
     faults::QuicSocket,
+    inbox::PeerStakeOf,
     quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
     registry::PeerRegistry,
     sockets::Sockets,
     sync::{SyncLimits, SyncNet},
     tls::Credentials,
-    udp::{Arrival, Outgoing, receive},
+    udp::{Arrival, Outgoing, ShredFeed, ShredReceivers, receive},
 };
+use sundog_startup::config::tpu::TpuSettings;
+use sundog_storage::stake_overrides::StakeOverrides;
 use sundog_types::peer::Socket;
 
 /// The sending side of a node's sockets. Received packets go straight into its input queues.
@@ -33,6 +36,8 @@ pub(crate) struct Limits {
     /// Enforces `max-peers`.
     pub registry: Arc<PeerRegistry>,
     pub shreds_over_udp: bool,
+    pub tpu: TpuSettings,
+    pub shred_receivers: ShredReceivers,
 }
 
 impl Transports {
@@ -48,27 +53,43 @@ impl Transports {
             sync: sync_limits,
             registry,
             shreds_over_udp,
+            tpu: tpu_settings,
+            shred_receivers,
         } = limits;
         tokio::spawn(registry::follow(Arc::clone(&registry), Arc::clone(&shell.view)));
 
         let credentials = Credentials::new(identity)?;
         let mut quic = Vec::new();
-        let mut open_quic = |socket: &UdpSocket, protocol, flow, limits| -> anyhow::Result<Arc<Dialer>> {
+        let mut open_quic = |socket: &UdpSocket, protocol, flow, limits| -> anyhow::Result<Port> {
             let socket = QuicSocket::new(socket.try_clone()?, &shell.faults, flow);
             let port = Port::open(protocol, &credentials, socket, Arc::clone(&shell.traffic), limits)?;
             let port = port.with_registry(Arc::clone(&registry));
             quic.push(port.clone());
-            Ok(accept(port, shell))
+            Ok(port)
         };
-        let turbine = open_quic(&sockets.tvu_quic, Protocol::Turbine, Flow::Turbine, QuicLimits::DEFAULT)?;
-        let tpu = open_quic(&sockets.tpu_quic, Protocol::Tpu, Flow::Transactions, QuicLimits::TPU)?;
+
+        // The overrides give stake only to senders of transactions.
+        let sender_stakes = peer_stake::lookup(Arc::clone(&shell.view), tpu_settings.overrides.clone());
+        let port = open_quic(
+            &sockets.tpu_quic,
+            Protocol::Tpu,
+            Flow::Transactions,
+            tpu_settings.limits,
+        )?;
+        let tpu = accept(port, &sender_stakes, shell);
+        if let Some(limits) = tpu_settings.forwards_limits {
+            let port = open_quic(&sockets.tpu, Protocol::Tpu, Flow::Transactions, limits)?;
+            accept(port.for_forwards(), &sender_stakes, shell);
+        } else {
+            listen(&sockets.tpu, Arrival::Tpu, shell)?;
+        }
+
+        let node_stakes = peer_stake::lookup(Arc::clone(&shell.view), StakeOverrides::new());
+        let port = open_quic(&sockets.tvu_quic, Protocol::Turbine, Flow::Turbine, QuicLimits::DEFAULT)?;
+        let turbine = accept(port, &node_stakes, shell);
         let votes = if direct_votes {
-            Some(open_quic(
-                &sockets.tpu_vote,
-                Protocol::Votes,
-                Flow::Votes,
-                QuicLimits::VOTES,
-            )?)
+            let port = open_quic(&sockets.tpu_vote, Protocol::Votes, Flow::Votes, QuicLimits::VOTES)?;
+            Some(accept(port, &node_stakes, shell))
         } else {
             listen(&sockets.tpu_vote, Arrival::Node(Socket::TpuVote), shell)?;
             None
@@ -78,13 +99,13 @@ impl Transports {
         listen(&sockets.repair, Arrival::Node(Socket::Repair), shell)?;
         listen(&sockets.serve_repair, Arrival::Node(Socket::ServeRepair), shell)?;
         listen(&sockets.tvu, Arrival::Tvu, shell)?;
-        listen(&sockets.tpu, Arrival::Tpu, shell)?;
 
         let udp = Outgoing {
             gossip: Arc::new(sockets.gossip.try_clone()?),
             repair: Arc::new(sockets.repair.try_clone()?),
             serve_repair: Arc::new(sockets.serve_repair.try_clone()?),
             votes: Arc::new(sockets.tpu_vote.try_clone()?),
+            shred_feed: ShredFeed::open(shred_receivers)?,
             shreds_over_udp,
             shell: shell.clone(),
         };
@@ -108,10 +129,14 @@ fn listen(socket: &UdpSocket, arrival: Arrival, shell: &Shell) -> io::Result<()>
 }
 
 /// Accepts connections on a port, and returns the dialer for its outbound connections.
-fn accept(port: Port, shell: &Shell) -> Arc<Dialer> {
+fn accept(port: Port, stake_of: &Arc<PeerStakeOf>, shell: &Shell) -> Arc<Dialer> {
     let dialer = Dialer::new(port.clone());
-    let stake_of = peer_stake::lookup(Arc::clone(&shell.view));
-    let acceptor = Acceptor::new(port, Arc::new(shell.lanes.clone()), stake_of, Arc::clone(&dialer));
+    let acceptor = Acceptor::new(
+        port,
+        Arc::new(shell.lanes.clone()),
+        Arc::clone(stake_of),
+        Arc::clone(&dialer),
+    );
     tokio::spawn(acceptor.run());
     dialer
 }

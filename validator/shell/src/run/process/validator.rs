@@ -75,7 +75,7 @@ use sundog_runtime::chain::Chain;
 use sundog_server::{admin::AdminPort, served::Served};
 use sundog_startup::{
     bootstrap::joining::{self, ChainChecks},
-    config::Settings,
+    config::{Settings, tpu::tpu_rules},
 };
 use sundog_storage::{
     files::{self, FileError},
@@ -149,7 +149,7 @@ async fn run_node(
     let tower_file = TowerFile::new(ledger_path, &identity);
     let clock = Clock::start();
     let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
-    let template = startup.template(bound.advertised(public_address));
+    let template = startup.template(bound.advertised(public_address, tpu_rules(settings)));
     let mut boot = template.boot(Arc::clone(&startup.identity), startup.voter.clone(), tower_file.load()?);
     inherit_tower(&mut boot, ledger_path)?;
     let has_tower = boot.tower.is_some();
@@ -454,6 +454,8 @@ impl Launcher<'_> {
             sync: sync_limits(self.settings),
             registry: Arc::clone(self.registry),
             shreds_over_udp: self.settings.shreds_over_udp(),
+            tpu: startup.tpu.clone(),
+            shred_receivers: startup.shred_receivers.clone(),
         };
         Transports::open(self.shell, &startup.identity, sockets, direct_votes, limits)
     }

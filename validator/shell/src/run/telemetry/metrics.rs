@@ -360,7 +360,7 @@ impl Sources {
 
     fn memory(&self, view: &View) -> Family {
         let mut owners = sundog_runtime::bank::memory::by_every_owner(&view.processed);
-        let traces = lock(&self.notes).marks.len() * size_of::<sundog_gulfstream::Mark>();
+        let traces = lock(&self.notes).marks.bytes();
         owners.extend([
             ("recent_writes", self.written.memory_bytes() as u64),
             ("traces", traces as u64),

@@ -195,6 +195,7 @@ impl Site for Sources {
         let marks_of = |signature: &Signature| {
             lock(&self.notes)
                 .marks
+                .marks()
                 .iter()
                 .filter(|mark| mark.is_of(signature))
                 .take(MARKS_PER_TRANSACTION_MAX)

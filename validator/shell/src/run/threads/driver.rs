@@ -245,6 +245,8 @@ impl World {
                 address,
                 transactions,
             } => self.send_transactions(to, address, transactions),
+            Effect::MirrorShred { shred, kind } => udp.mirror_shred(kind, &shred),
+            Effect::Deshredded(batch) => feed.deshredded(batch),
             Effect::SendBundleMessage { to, address, bytes } => tpu.send(address, Some(to), bytes),
             Effect::SendVote { to, address, bytes } => match &self.votes {
                 Some(votes) => votes.send(address, Some(to), bytes),
@@ -344,6 +346,8 @@ mod tests {
             sync: SyncLimits::default(),
             registry: Arc::clone(&registry),
             shreds_over_udp: false,
+            tpu: sundog_startup::config::tpu::TpuSettings::read(&Default::default()).unwrap(),
+            shred_receivers: Default::default(),
         };
         let Transports {
             udp,

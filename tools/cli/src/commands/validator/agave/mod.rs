@@ -22,7 +22,7 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_shell::logging;
-use sundog_startup::config::Settings;
+use sundog_startup::config::{Settings, TpuMode};
 use sundog_storage::log_file;
 use sundog_storage::{files, tower_file::TowerFile};
 use sundog_terminal::{invocation::Invocation, tell};
@@ -126,6 +126,7 @@ impl Translation {
         translation.place_client_sockets(&line)?;
         translation.place_grpc(&line)?;
         translation.choose_faucet(&line)?;
+        translation.limit_senders(&line)?;
 
         translation
             .settings
@@ -191,6 +192,17 @@ impl Translation {
         self.notices.push(format!(
             "{flag} has no effect here: Sundog keeps its tower in the ledger directory"
         ));
+        Ok(())
+    }
+
+    fn limit_senders(&mut self, line: &Line<'_>) -> anyhow::Result<()> {
+        let settings = &mut self.settings;
+        settings.tpu_rules.get_or_insert(TpuMode::Agave);
+        if let Some(flag) = line.get(Choice::ConnectionsPerPeer) {
+            let connections = usize::try_from(flag.number()?)?;
+            settings.tpu_max_connections_per_staked_peer = Some(connections);
+            settings.tpu_max_connections_per_unstaked_peer = Some(connections);
+        }
         Ok(())
     }
 

@@ -38,6 +38,7 @@ pub(super) enum Choice {
     ArchiveDirectory,
     BindHost,
     BlockstoreSize,
+    ConnectionsPerPeer,
     Faucet,
     FullRpc,
     FullSnapshotInterval,
@@ -76,7 +77,6 @@ const INDEXES: Effect = Unused("Sundog serves account queries without such an in
 const PLUGINS: Effect = Unused("Sundog loads no plugins; --grpc-port serves Yellowstone gRPC");
 const BIGTABLE: Effect = Unused("Sundog uploads nothing, and serves history from its own ledger only");
 const DIAGNOSTICS: Effect = Unused("Sundog has other checks and diagnostics; see --metrics-port");
-const PRIORITY: Effect = Unused("Sundog prefers peers by their stake alone");
 
 /// Each effect, with the flags that have it.
 pub(super) const TABLE: &[(Effect, Values, &str)] = &[
@@ -100,6 +100,7 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     ),
     (Applied(BindHost), One, "bind-address"),
     (Applied(BlockstoreSize), Optional, "limit-blockstore-size"),
+    (Applied(ConnectionsPerPeer), One, "tpu-max-connections-per-peer"),
     (Applied(Faucet), One, "rpc-faucet-address"),
     (Applied(FullRpc), Zero, "full-rpc-api"),
     (Applied(FullSnapshotInterval), One, "full-snapshot-interval-slots"),
@@ -207,10 +208,7 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         One,
         "accounts-index-scan-results-limit-mb max-genesis-archive-unpacked-size rpc-pubsub-max-active-subscriptions \
          rpc-pubsub-max-fragment-size rpc-pubsub-max-in-buffer-capacity rpc-pubsub-max-out-buffer-capacity \
-         rpc-pubsub-notification-threads rpc-pubsub-queue-capacity-bytes rpc-pubsub-queue-capacity-items \
-         tpu-max-connections-per-ipaddr-per-minute tpu-max-connections-per-peer tpu-max-connections-per-staked-peer \
-         tpu-max-connections-per-unstaked-peer tpu-max-fwd-staked-connections tpu-max-fwd-unstaked-connections \
-         tpu-max-staked-connections tpu-max-streams-per-ms tpu-max-unstaked-connections",
+         rpc-pubsub-notification-threads rpc-pubsub-queue-capacity-bytes rpc-pubsub-queue-capacity-items",
     ),
     (
         STORAGE,
@@ -350,8 +348,11 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (DIAGNOSTICS, Optional, "enable-banking-trace"),
     (DIAGNOSTICS, One, "contact-debug-interval"),
     (DIAGNOSTICS, Many, "debug-key"),
-    (PRIORITY, One, "staked-nodes-overrides"),
-    (PRIORITY, Many, "repair-whitelist"),
+    (
+        Unused("Sundog prefers peers by their stake alone"),
+        Many,
+        "repair-whitelist",
+    ),
     (
         Unused("Sundog sends its votes to up to 64 unstaked peers, which you cannot choose"),
         Many,

@@ -317,7 +317,7 @@ fn a_limit_on_trust_takes_effect_or_is_refused() {
 
 #[test]
 fn refusals_come_together_and_a_wrong_value_names_its_flag() {
-    let all = refused("--gossip-validator a b --no-xdp --wait-to-vote-slot 9 --tpu-max-unstaked-connections 0");
+    let all = refused("--gossip-validator a b --no-xdp --wait-to-vote-slot 9 --rpc-max-multiple-accounts 0");
     assert_eq!(all.lines().count(), 3, "{all}");
 
     for line in [

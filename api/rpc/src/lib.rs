@@ -58,7 +58,7 @@ pub use budget::{Budget, Purse};
 pub use chain::{BankView, Chain, History};
 pub use commitment::Commitment;
 pub use error::RpcError;
-pub use methods::providers::out_of_scope::searcher_refusal;
+pub use methods::{method_names, providers::out_of_scope::searcher_refusal};
 pub use origin::Origin;
 pub use prices::{BlockPrices, Prices};
 pub use rpc::{Caller, Metrics, Reply, Rpc, Work};

@@ -10,6 +10,7 @@
 //! # What this crate does not know
 //! How the command line is dispatched.
 
+mod api;
 mod block;
 mod execute;
 mod fill;
@@ -39,6 +40,7 @@ use turns::Rate;
 /// Arguments of `sundog bench`.
 #[derive(Args)]
 #[command(after_help = "Examples:
+  sundog bench api --accounts 20000
   sundog bench poh
   sundog bench shred --json
   sundog bench gossip --json
@@ -53,7 +55,7 @@ pub struct BenchArgs {
     /// Print JSON.
     #[arg(long, global = true)]
     json: bool,
-    /// Duration of each measurement, in seconds. Default: 2.
+    /// Duration of each measurement, in seconds. Default: 2, or 0.3 for `api`.
     #[arg(long, global = true, value_parser = clap::value_parser!(u64).range(1..=60))]
     measure: Option<u64>,
     #[command(subcommand)]
@@ -86,6 +88,8 @@ enum What {
     ForkChoice,
     /// Decode, verify and merge gossip values, build pull filters, and measure the table's memory; on one core.
     Gossip,
+    /// Measure every RPC method, subscription, gRPC stream and bulk command, on a small chain and on a large one.
+    Api(api::ApiArgs),
     /// Measure a cluster's transactions per second, over the standard TPU path or JSON-RPC.
     Tps(tps::TpsArgs),
     /// Measure what delay, loss and bandwidth do to a loaded cluster: over QUIC, over UDP, and in the simulator.
@@ -246,6 +250,7 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
             gossip::run(stretch, args.json);
             return Ok(());
         }
+        What::Api(api) => return api::run(&api, args.measure.map_or(api::STRETCH, Duration::from_secs), args.json),
         What::Join(join) => return join::run(&join, args.json),
         What::Growth(growth) => return growth::run(&growth, args.json),
         What::Network(network) => return network::run(&network, args.json),

@@ -201,6 +201,11 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("surfnet_writeProgram", Short(cheats::write_program)),
 ];
 
+/// The name of every method that is served over HTTP.
+pub fn method_names<'a>() -> impl Iterator<Item = &'a str> {
+    METHODS.iter().map(|(name, _)| *name)
+}
+
 /// The index of a method in [`METHODS`].
 pub(crate) fn find(name: &str) -> Option<usize> {
     METHODS.binary_search_by(|(known, _)| (*known).cmp(name)).ok()

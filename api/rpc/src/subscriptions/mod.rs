@@ -27,6 +27,7 @@ use std::{
 use sundog_cheats::Timeline;
 use sundog_ledger::FrozenBlock;
 use sundog_types::{Effects, Machine, Now, Pubkey, Slot};
+pub use topic::TOPICS;
 use topic::{Moment, Next, Topic, slot_update};
 use written::Written;
 
@@ -173,13 +174,13 @@ impl Subscriptions {
             }
             if let Some(name) = method
                 .strip_suffix("Unsubscribe")
-                .filter(|name| topic::NAMES.contains(name))
+                .filter(|name| TOPICS.contains(name))
             {
                 return self.unsubscribe(connection, name, params);
             }
             let Some(name) = method
                 .strip_suffix("Subscribe")
-                .filter(|name| topic::NAMES.contains(name))
+                .filter(|name| TOPICS.contains(name))
             else {
                 return Err(RpcError::method_not_found());
             };

@@ -30,7 +30,7 @@ use sundog_ledger::FrozenBlock;
 use sundog_types::{Now, Pubkey, Signature, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 
 /// The names of all topics: the prefixes of their methods' names.
-pub(super) const NAMES: [&str; 9] = [
+pub const TOPICS: [&str; 9] = [
     "account",
     "block",
     "logs",

@@ -16,7 +16,7 @@ mod nodes;
 mod report;
 mod sender;
 mod setup;
-mod swap;
+pub(crate) mod swap;
 mod tip;
 
 use crate::yardstick::Yardstick;

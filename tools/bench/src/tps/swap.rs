@@ -100,7 +100,7 @@ fn code() -> Vec<u8> {
 }
 
 /// The program as the smallest shared object that the loader takes: a header, the code, and three sections.
-pub(super) fn elf() -> Vec<u8> {
+pub(crate) fn elf() -> Vec<u8> {
     const NAMES: [u8; 24] = *b"\0.text\0.shstrtab\0\0\0\0\0\0\0\0";
     const CODE_AT: u64 = 64;
     const SHARED_OBJECT: u16 = 3;

@@ -4,6 +4,7 @@ use crate::continues;
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{
+    path::PathBuf,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
@@ -20,6 +21,8 @@ pub struct OwnLocalnet {
     pub layout: Layout,
     /// 0 for free ports.
     pub rpc_port: u16,
+    /// The `sundog` binary that runs it, if that is not this one.
+    pub binary: Option<PathBuf>,
     child: Option<Child>,
     watchdog: Option<Watchdog>,
     _temporary: Option<tempfile::TempDir>,
@@ -46,6 +49,7 @@ impl OwnLocalnet {
         Ok(Self {
             layout,
             rpc_port: 0,
+            binary: None,
             child: None,
             watchdog: None,
             _temporary: temporary,
@@ -86,8 +90,19 @@ impl OwnLocalnet {
         Ok(())
     }
 
+    /// The process of its supervisor, while it runs.
+    pub fn pid(&self) -> Option<u32> {
+        self.child.as_ref().map(Child::id)
+    }
+
+    /// Its binary, without arguments.
+    pub fn program(&self) -> Command {
+        let this = || std::env::current_exe().unwrap_or_default();
+        Command::new(self.binary.clone().unwrap_or_else(this))
+    }
+
     fn command(&self) -> Command {
-        let mut command = Command::new(std::env::current_exe().unwrap_or_default());
+        let mut command = self.program();
         command
             .args(["localnet", "--dir"])
             .arg(&self.layout.dir)

@@ -3,7 +3,7 @@
 
 use super::Backend;
 use rustix::{
-    param::{clock_ticks_per_second, page_size},
+    param::page_size,
     process::{Pid, Signal, getpid, getpriority_process, set_parent_process_death_signal, setpriority_process},
 };
 use std::{fs, io, os::unix::process::CommandExt as _, path::Path, process::Command};
@@ -48,10 +48,18 @@ impl Backend for Linux {
     const SIGNALS_PARENT_DEATH: bool = true;
 
     fn cpu_seconds(pid: u32) -> Option<f64> {
-        let fields = stat(pid)?;
-        let user: f64 = fields.get(11)?.parse().ok()?;
-        let system: f64 = fields.get(12)?.parse().ok()?;
-        Some((user + system) / clock_ticks_per_second() as f64)
+        // Numbers that no process has can name the caller's own clock.
+        fs::metadata(format!("/proc/{pid}")).ok()?;
+
+        // This clock counts nanoseconds, where `/proc` counts hundredths of a second.
+        let mut clock = 0;
+        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+        // SAFETY: each pointer is valid for the one write that its call makes.
+        let is_read = unsafe {
+            libc::clock_getcpuclockid(pid.cast_signed(), &raw mut clock) == 0
+                && libc::clock_gettime(clock, &raw mut time) == 0
+        };
+        is_read.then(|| time.tv_sec as f64 + time.tv_nsec as f64 / 1e9)
     }
 
     fn memory_bytes(pid: u32) -> Option<u64> {

@@ -1,5 +1,6 @@
 //! System calls. Portable ones go through `rustix`; the rest have one backend for each operating system.
 
+pub mod children;
 pub(crate) mod disposition;
 pub mod flush;
 pub mod handles;

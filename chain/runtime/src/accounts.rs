@@ -3,8 +3,8 @@
 //! The store may lag behind the root. Changes since then are kept here until they are written.
 
 use crate::{
+    index::{self, Index, rankings::Rankings},
     layers::{Layer, Seeded},
-    owners::Owners,
     retained::Retained,
 };
 use bytes::{BufMut, Bytes, BytesMut};
@@ -15,7 +15,8 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, RwLock},
 };
 use sundog_types::{
-    Pubkey,
+    Hash, Pubkey, lock,
+    search::Search,
     store::{Batch, Space, Store, StoreError},
 };
 
@@ -39,7 +40,8 @@ pub struct RootedAccounts {
     store: Arc<dyn Store>,
     cache: RwLock<Cache>,
     capacity: usize,
-    owners: Mutex<Owners>,
+    pub(crate) index: Index,
+    rankings: Mutex<Rankings>,
     /// Kept here because this is what all banks of a node share.
     pub(crate) retained: Retained,
 }
@@ -69,6 +71,8 @@ struct Unwritten {
     accounts: Arc<Changes>,
     /// The slots whose transaction statuses are in the store.
     statuses: BTreeSet<u64>,
+    /// What those blocks change in the index, oldest first.
+    index: Vec<Arc<index::Changes>>,
 }
 
 impl RootedAccounts {
@@ -85,7 +89,8 @@ impl RootedAccounts {
             store,
             cache: RwLock::default(),
             capacity,
-            owners: Mutex::default(),
+            index: Index::default(),
+            rankings: Mutex::default(),
             retained: Retained::default(),
         }
     }
@@ -121,38 +126,64 @@ impl RootedAccounts {
         found
     }
 
-    /// Which of them each program owns.
-    pub(crate) fn owners(&self) -> MutexGuard<'_, Owners> {
-        self.owners.lock().expect("no panic while the owners are locked")
+    /// The largest of them.
+    pub(crate) fn rankings(&self) -> MutexGuard<'_, Rankings> {
+        lock(&self.rankings)
+    }
+
+    /// The addresses that a search may find among them or in the layers `above`, in ascending order. `None` if it should
+    /// read all accounts instead.
+    pub(crate) fn addresses(&self, search: &Search, above: &[Arc<Layer>]) -> Option<Vec<Pubkey>> {
+        // Changes move from the layers to the unwritten ones and on to the store. Read in that order, none is missed.
+        let unwritten = self.unwritten_index(above);
+        expect_store(self.index.addresses(&*self.store, search, &unwritten))
+    }
+
+    /// Adds the index's changes to the batch that stores a new root.
+    pub(crate) fn put_index(&self, batch: &mut Batch, above: &[Arc<Layer>], root: &Hash) {
+        self.index.put(batch, &self.unwritten_index(above), root);
+    }
+
+    /// The changes of the index that the store does not have, oldest first. `above` has the newest layer first.
+    fn unwritten_index(&self, above: &[Arc<Layer>]) -> Vec<Arc<index::Changes>> {
+        let cache = self.cache.read().expect("no panic while the cache is locked");
+        let unrooted = above.iter().rev().map(|layer| &layer.index);
+        cache.unwritten.index.iter().chain(unrooted).cloned().collect()
     }
 
     /// Applies the layers of a new root, newest first in the list. `seed` must not have been known before the root was.
     pub(crate) fn rooted(&self, seed: Seeded, layers: &[Arc<Layer>]) {
-        let mut owners = self.owners();
         let mut cache = self.cache.write().expect("no panic while the cache is locked");
         cache.generation += 1;
         cache.seed = seed;
-        let mut new_owners = Vec::new();
         let mut unwritten = Arc::unwrap_or_clone(std::mem::take(&mut cache.unwritten.accounts));
-        for (key, account, slot) in layers.iter().rev().flat_map(|layer| layer.writes()) {
-            let stored = (account.clone(), slot);
-            let old = cache.old.swap_remove(key);
-            cache.old_bytes -= old.as_ref().map_or(0, size);
-            let before = cache.insert(*key, live(&stored), self.capacity).or(old);
-            if before.is_none_or(|before| Owners::is_changed_by(before.as_ref().map(|before| &before.0), account)) {
-                new_owners.push((*key, account.clone()));
+        for layer in layers.iter().rev() {
+            for (key, account, slot) in layer.writes() {
+                let stored = (account.clone(), slot);
+                let old = cache.old.swap_remove(key);
+                cache.old_bytes -= old.as_ref().map_or(0, size);
+                cache.insert(*key, live(&stored), self.capacity);
+                unwritten.insert(*key, stored);
             }
-            unwritten.insert(*key, stored);
+            cache.unwritten.index.push(Arc::clone(&layer.index));
+            self.index.count(&layer.index);
         }
         cache.unwritten.accounts = Arc::new(unwritten);
-        owners.defer(new_owners);
+        drop(cache);
+
+        // This comes last, so a ranking that starts too late for it finds these accounts in its scan.
+        self.rankings().follow(layers.iter().flat_map(|layer| &layer.accounts));
     }
 
     /// Call when the store has all accounts as of the root, and the transaction statuses of these slots.
     pub(crate) fn written(&self, statuses: BTreeSet<u64>) {
         let mut cache = self.cache.write().expect("no panic while the cache is locked");
-        let accounts = Arc::new(Changes::with_hasher(cache.seed));
-        let written = std::mem::replace(&mut cache.unwritten, Unwritten { accounts, statuses });
+        let none = Unwritten {
+            accounts: Arc::new(Changes::with_hasher(cache.seed)),
+            statuses,
+            index: Vec::new(),
+        };
+        let written = std::mem::replace(&mut cache.unwritten, none);
         // Readers need not wait for the memory to be freed.
         drop(cache);
         drop(written);
@@ -212,8 +243,7 @@ impl RootedAccounts {
 }
 
 impl Cache {
-    /// Returns what the young generation had for the key.
-    fn insert(&mut self, key: Pubkey, value: Option<Stored>, capacity: usize) -> Option<Option<Stored>> {
+    fn insert(&mut self, key: Pubkey, value: Option<Stored>, capacity: usize) {
         self.young_bytes += size(&value);
         let before = self.young.insert(key, value);
         self.young_bytes -= before.as_ref().map_or(0, size);
@@ -221,7 +251,6 @@ impl Cache {
             self.old = std::mem::replace(&mut self.young, Kept::with_hasher(self.seed));
             self.old_bytes = std::mem::take(&mut self.young_bytes);
         }
-        before
     }
 }
 

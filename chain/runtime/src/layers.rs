@@ -1,6 +1,9 @@
 //! The changes that the blocks above the rooted accounts made: one layer for each block, and an index over them.
 
-use crate::runs::{Runs, fingerprint};
+use crate::{
+    index::Changes,
+    runs::{Runs, fingerprint},
+};
 use indexmap::IndexMap;
 use solana_account::AccountSharedData;
 use std::{
@@ -49,6 +52,8 @@ pub(crate) struct Layer {
     pub(crate) accounts: Accounts,
     /// The data of those accounts, once the block is frozen.
     pub(crate) data_bytes: usize,
+    /// What they change in the index, once the block is frozen.
+    pub(crate) index: Arc<Changes>,
 }
 
 impl Layer {
@@ -58,6 +63,7 @@ impl Layer {
             height,
             accounts: Accounts::with_hasher(seed),
             data_bytes: 0,
+            index: Arc::default(),
         }
     }
 

@@ -22,6 +22,7 @@
 //! - The SVM reads a transaction through `svm::view`, which borrows it, and gets many transactions in each call.
 //! - An account that a bank did not change may be in any of the unrooted banks below. `layers` finds it with an index
 //!   over all of them. The status cache finds signatures in a similar way, with `runs`.
+//! - A search for accounts reads only those that `index` lists under its key.
 //! - Freezing a bank hashes only the accounts that the block changed: `lattice`.
 //! - Account data is shared and never copied for reading. Compiled programs are shared by all banks.
 //!
@@ -34,7 +35,7 @@
 //!   transactions were split into batches.
 //! - A batch is committed to the state it was executed on, or not at all.
 //! - A transaction lands at most once on a fork.
-//! - The store changes only by [`Bank::root_batch`], so a restart finds either a complete bank or none.
+//! - The stored bank changes only by [`Bank::root_batch`], so a restart finds either a complete bank or none.
 //!
 //! # What this crate does not know
 //! Shreds, sockets, what votes mean for forks, who leads when, and whether a transaction's signatures are valid (except
@@ -46,10 +47,10 @@ pub mod blockhash_queue;
 pub mod chain;
 mod clock;
 pub mod genesis;
+mod index;
 mod inflation;
 pub mod lattice;
 mod layers;
-mod owners;
 mod precompiles;
 mod retained;
 pub mod rules;

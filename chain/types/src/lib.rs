@@ -47,6 +47,7 @@ pub mod read;
 pub mod reasons;
 pub mod sbpf;
 pub mod schedule;
+pub mod search;
 pub mod shred;
 mod sol;
 pub mod stages;

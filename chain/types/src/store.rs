@@ -20,7 +20,7 @@ crate::reasons! {
         Transactions = "transactions",
         /// `ledger`: where a transaction is, by signature.
         Signatures = "signatures",
-        /// `ledger`: which transactions name an account, by address and slot.
+        /// `ledger`: which transactions name an account, by address and slot. `runtime`: the index of the accounts.
         Addresses = "addresses",
         /// `runtime`: the rooted accounts, by address.
         Accounts = "accounts",

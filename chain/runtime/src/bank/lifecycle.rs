@@ -23,6 +23,7 @@ use crate::{
     accounts::RootedAccounts,
     blockhash_queue::BlockhashQueue,
     genesis::{GenesisConfig, alpenglow},
+    index::Changes,
     lattice::{Elements, Lattice},
     layers::{Layer, Seeded},
     rules::{Rules, Support, activation, gates},
@@ -478,6 +479,7 @@ impl Bank {
         self.hash = Some(self.header().hash());
         let mut change = Layer {
             slot: self.state.position.slot,
+            index: Arc::new(Changes::of([(&key, before.as_ref(), &after)].into_iter())),
             ..Layer::default()
         };
         change.accounts.insert(key, after);

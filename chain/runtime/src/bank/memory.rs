@@ -25,11 +25,11 @@ pub(crate) fn by_owner(bank: &Bank) -> [(&'static str, u64); 5] {
         unrooted += layer.accounts.len() * (ENTRY_BYTES + size_of::<Origin>()) + layer.data_bytes;
     }
     let rooted = &bank.state.rooted_accounts;
-    let owner_index = rooted.owners().memory_bytes();
+    let rankings = rooted.rankings().memory_bytes();
     [
         ("account_cache", rooted.cached_bytes() as u64),
         ("database", rooted.store().memory_bytes()),
-        ("owner_index", owner_index as u64),
+        ("largest_accounts", rankings as u64),
         ("status_cache", bank.recent.statuses().memory_bytes() as u64),
         ("unrooted_banks", unrooted as u64),
     ]

@@ -39,6 +39,7 @@ mod reads;
 mod recent_blocks;
 pub mod retained;
 mod rooting;
+mod searches;
 pub mod snapshot;
 mod state;
 mod svm_queue;

@@ -18,17 +18,14 @@ use crate::{
     status_cache::Status,
     svm::cost,
 };
-use solana_account::{AccountSharedData, ReadableAccount};
+use solana_account::AccountSharedData;
 use solana_clock::Clock;
 use solana_epoch_schedule::EpochSchedule;
 use solana_rent::Rent;
 use solana_slot_history::{Check, SlotHistory};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, atomic::Ordering},
-};
+use std::sync::{Arc, atomic::Ordering};
 use sundog_cheats::State;
 use sundog_types::{
     ConsensusKind, Epoch, Hash, LAMPORTS_PER_SOL, Pubkey, Signature, Slot, TickHeight, alpenglow::Ranks, cost::Cost,
@@ -317,49 +314,6 @@ impl Bank {
     /// The accounts that this block wrote, in the order of their first writes. Those without lamports were deleted.
     pub fn changed_accounts(&self) -> impl Iterator<Item = (&Pubkey, &AccountSharedData)> {
         self.state.changed.accounts.iter()
-    }
-
-    /// Calls `visit` for every account, by address, until it returns `false`.
-    pub fn visit(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        crate::accounts::expect_store(
-            self.state
-                .rooted_accounts
-                .scan(self.since_root(), &mut |key, (account, _)| visit(&key, &account)),
-        );
-    }
-
-    /// Like [`Self::visit`], for the accounts that a program owns.
-    pub fn visit_owned(&self, owner: &Pubkey, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        let mut if_owned = |key: &Pubkey, account: &AccountSharedData| account.owner() != owner || visit(key, account);
-        // In this order, so that nothing is missed if the root moves in between.
-        let changed = self.wanted_since_root(&|account| account.owner() == owner);
-        let rooted = self.state.rooted_accounts.owners().accounts_of(owner);
-        let Some(mut keys) = rooted else {
-            return self.visit(&mut if_owned);
-        };
-        keys.extend(changed.into_keys());
-        let _all = keys
-            .iter()
-            .all(|key| self.account(key).is_none_or(|account| if_owned(key, &account)));
-    }
-
-    /// At most `limit` accounts for which `wanted` returns true, by address. Reads every account.
-    pub fn scan(
-        &self,
-        limit: usize,
-        wanted: &dyn Fn(&Pubkey, &AccountSharedData) -> bool,
-    ) -> Vec<(Pubkey, AccountSharedData)> {
-        let mut found = BTreeMap::new();
-        self.visit(&mut |key, account| {
-            if wanted(key, account) {
-                found.insert(*key, account.clone());
-                if found.len() > limit {
-                    found.pop_last();
-                }
-            }
-            true
-        });
-        found.into_iter().collect()
     }
 
     /// Whether a transaction with this blockhash could land in the next block.

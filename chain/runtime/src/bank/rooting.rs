@@ -26,7 +26,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 use sundog_cheats::gate_schedule::{GATE_SCHEDULE, GateSchedule};
-use sundog_types::{Pubkey, compact::CompactCollect, store::Batch};
+use sundog_types::{Hash, Pubkey, compact::CompactCollect, store::Batch};
 
 impl Bank {
     /// The writes that make this bank the rooted one in the store: the accounts that changed since the last write, and
@@ -65,6 +65,7 @@ impl Bank {
         changes.sort_by_key(|(key, ..)| *key);
         changes.dedup_by_key(|(key, ..)| *key);
         accounts::put_all(&mut batch, changes);
+        self.state.rooted_accounts.put_index(&mut batch, &layers, &self.hash());
 
         fields.delete_expired_statuses(&stored_slots, &mut batch);
         batch
@@ -86,30 +87,13 @@ impl Bank {
 
     /// Accounts that changed since the root, on this fork.
     pub(super) fn since_root(&self) -> BTreeMap<Pubkey, accounts::Stored> {
-        self.wanted_since_root(&|_| true)
-    }
-
-    /// The newest wanted state of each account since the root. The account may have changed again after that.
-    pub(super) fn wanted_since_root(
-        &self,
-        wanted: &dyn Fn(&AccountSharedData) -> bool,
-    ) -> BTreeMap<Pubkey, accounts::Stored> {
         let mut changes = BTreeMap::new();
         for layer in self.layers_since_root() {
-            for (key, account, slot) in layer.writes().filter(|(_, account, _)| wanted(account)) {
+            for (key, account, slot) in layer.writes() {
                 changes.entry(*key).or_insert_with(|| (account.clone(), slot));
             }
         }
         changes
-    }
-
-    /// Brings the owner index up to the last root, which [`Self::squash`] would otherwise do.
-    ///
-    /// # Panics
-    /// If the bank is not frozen.
-    pub fn prepare_squash(&self) {
-        assert!(self.is_frozen(), "slot {} is not frozen", self.slot());
-        self.state.rooted_accounts.owners().catch_up();
     }
 
     /// Detaches this bank from its parents. It and its children then read what they do not have themselves from the
@@ -140,7 +124,7 @@ impl Bank {
         let fields = BankFields::load(&**accounts.store())?;
         let statuses = fields.load_statuses(&**accounts.store())?;
         let lattice = Lattice::from_bytes(&fields.lattice).ok_or(RestoreError::Malformed("its lattice hash"))?;
-        let staking = staking(&accounts, &lattice)?;
+        let staking = staking(&accounts, &lattice, &fields.hash)?;
 
         let read = |key: &Pubkey| accounts.get(key).map(|(account, _)| account);
         let settings = ChainSettings::decode(read(&ChainSettings::ADDRESS).as_ref());
@@ -181,19 +165,28 @@ impl Bank {
     }
 }
 
-/// Returns the accounts that determine the stakes, after checking all accounts against the lattice hash. Their
-/// owners are noted on the way.
-fn staking(accounts: &RootedAccounts, whole: &Lattice) -> Result<Vec<(Pubkey, AccountSharedData)>, RestoreError> {
-    let (mut sum, mut staking) = (Paged::default(), Vec::new());
+/// Returns the accounts that determine the stakes, after checking all accounts against the lattice hash. They are
+/// counted for the index on the way.
+fn staking(
+    accounts: &RootedAccounts,
+    whole: &Lattice,
+    root: &Hash,
+) -> Result<Vec<(Pubkey, AccountSharedData)>, RestoreError> {
+    let mut sum = Paged::default();
+    let mut staking = Vec::new();
+    let mut count = 0;
     let scanned = accounts.scan(BTreeMap::new(), &mut |key, (account, _)| {
         if vote::check_id(account.owner()) || stake::check_id(account.owner()) {
             staking.push((key, account.clone()));
         }
-        accounts.owners().follow(key, &account);
+        count += 1;
         sum.add(key, account);
         true
     });
     scanned.map_err(store_failed)?;
+    let restored = accounts.index.restore(&**accounts.store(), root, count);
+    restored.map_err(store_failed)?;
+
     if sum.finish() == *whole {
         Ok(staking)
     } else {

@@ -3,6 +3,7 @@
 use super::parameters::{Parameters, Position};
 use crate::{
     accounts::{RootedAccounts, Stored},
+    index::Changes,
     layers::{Layer, Layers, Seeded},
     rules::{SlotLimits, SlotTimes},
     stakes::{EpochTerms, Stakes, Terms},
@@ -140,6 +141,16 @@ impl BankState {
         own.accounts.shrink_to_fit();
         own.data_bytes = own.accounts.values().map(|account| account.data().len()).sum();
         self.origins.shrink_to_fit();
+
+        let writes = own.accounts.iter().zip(&self.origins).map(|((address, after), origin)| {
+            let before = origin.before.get().expect("the lattice hash has looked it up");
+            (address, before.as_ref(), after)
+        });
+        own.index = Arc::new(if self.position.block_height == 0 {
+            Changes::of_genesis(own.accounts.len())
+        } else {
+            Changes::of(writes)
+        });
 
         let mut above = (*self.below).clone();
         above.push(&self.changed);

@@ -336,7 +336,6 @@ impl Job {
             Self::CheckRange(check) => Done::Sync(sync::Input::Checked(Box::new(check.run()))),
             Self::Root { bank, write } => {
                 let batch = if write { Some(bank.root_batch()) } else { None };
-                bank.prepare_squash();
                 Done::Rooted { bank, batch }
             }
         }

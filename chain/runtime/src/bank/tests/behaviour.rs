@@ -523,37 +523,6 @@ fn an_epochs_stakes_name_the_voter_that_is_authorised_in_it() {
 }
 
 #[test]
-fn the_accounts_of_a_program_are_the_same_by_their_list_and_by_reading_all() {
-    let check = |bank: &Bank| {
-        for owner in [address(60), address(61), TOKEN, Pubkey::default()] {
-            let mut listed = Vec::new();
-            bank.visit_owned(&owner, &mut |key, account| {
-                listed.push((*key, account.clone()));
-                true
-            });
-            listed.sort_by_key(|(key, _)| *key);
-            assert_eq!(listed, bank.scan(usize::MAX, &|_, account| *account.owner() == owner));
-        }
-    };
-    let mut bank = start(&localnet(8_192));
-    let store = Arc::clone(bank.rooted_accounts().store());
-    // Three accounts are made, change their owner and are closed, above the root and in it.
-    for number in 0..20_u8 {
-        let mut child = next(&bank);
-        let account = solana_account::AccountSharedData::new(u64::from(number % 5), 0, &address(60 + number % 2));
-        child.state.store(address(100 + number % 3), account);
-        bank = finish(child);
-        check(&bank);
-        if number % 4 == 3 {
-            store.commit(&bank.root_batch(), true).unwrap();
-            bank.squash();
-            check(&bank);
-        }
-    }
-    check(&Bank::restore(Arc::new(RootedAccounts::new(store))).unwrap());
-}
-
-#[test]
 fn work_that_is_done_ahead_changes_no_result_and_no_other_fork() {
     let root = start(&localnet(8_192));
     root.squash();
@@ -573,7 +542,6 @@ fn work_that_is_done_ahead_changes_no_result_and_no_other_fork() {
         [details.clone(), details]
     );
 
-    bank.prepare_squash();
     assert_eq!(
         [&root, &other_fork].map(|bank| bank.account(&address(100))),
         [None, None]

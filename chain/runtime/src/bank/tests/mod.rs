@@ -9,6 +9,7 @@ mod fast_transfer;
 mod misc;
 mod preflight;
 mod rules;
+mod searches;
 mod settings;
 mod syscalls;
 mod timeline;

@@ -3,6 +3,7 @@
 mod dispatch;
 pub mod driver;
 mod flusher;
+mod index_thread;
 mod outgoing_shreds;
 pub(crate) mod readers;
 pub(crate) mod recorder;

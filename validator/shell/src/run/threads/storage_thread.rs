@@ -1,6 +1,6 @@
 //! The storage thread: writes in order, and reports when writes are durable.
 
-use super::flusher::Flusher;
+use super::{flusher::Flusher, index_thread};
 use crate::run::process::watch::ThreadGuard;
 use arc_swap::ArcSwap;
 use flume::{Receiver, Sender, bounded};
@@ -58,9 +58,10 @@ pub(crate) fn start(
 
     let (wake_index, wakeups) = bounded(1);
     let index_store = Arc::clone(&store);
+    let view = Arc::clone(&shell.view);
     let index_thread = std::thread::Builder::new()
         .name("index".into())
-        .spawn(move || run_index_thread(&index_store, &wakeups))?;
+        .spawn(move || index_thread::run(&index_store, &view, &wakeups))?;
 
     let thread = std::thread::Builder::new().name("storage".into()).spawn(move || {
         let writer = Writer {
@@ -193,29 +194,5 @@ impl Writer {
             let _ = self.wake_index.try_send(());
         }
         Ok(())
-    }
-}
-
-/// Merges the indexes of rooted blocks, which takes milliseconds that no vote should wait for. Lookups work without it,
-/// only more slowly, so a failure does not end the node.
-fn run_index_thread(store: &Arc<FjallStore>, wakeups: &Receiver<()>) {
-    let ledger = Ledger::new(Arc::<FjallStore>::clone(store));
-    let merge = || loop {
-        let batch = ledger.merge_indexes()?;
-        if batch.is_empty() {
-            return anyhow::Ok(());
-        }
-        store.commit(&batch, false)?;
-    };
-
-    let mut has_warned = false;
-    for () in wakeups {
-        let merged = merge();
-        if let Err(error) = &merged
-            && !has_warned
-        {
-            tracing::warn!(%error, "cannot merge the ledger's indexes; lookups by signature and address will slow down");
-        }
-        has_warned = merged.is_err();
     }
 }

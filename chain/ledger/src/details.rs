@@ -6,6 +6,7 @@ use crate::{
     error::{decode, encode},
     index::put_tables,
     keys::{self, Detail, Family},
+    large_data::{self, Digest, LARGE_BYTES},
     put_transactions,
     results::put_results,
     sweep::Sweep,
@@ -30,6 +31,8 @@ const ENTRY_BYTES: usize = 48;
 const TRANSACTION_BYTES: usize = 300;
 /// Stands for the position of a transaction where the bank itself wrote.
 const NO_WRITER: u32 = u32::MAX;
+/// Stands for the length of a write's stored bytes where the hash of [`large_data`] follows instead.
+const BY_HASH: u32 = u32::MAX;
 
 /// How much a block has. By this, a reader knows one that is being removed.
 #[derive(Serialize, Deserialize)]
@@ -49,21 +52,21 @@ pub fn put_header(batch: &mut Batch, slot: Slot, header: &Header) {
 pub fn put_block(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransaction], details: &BlockDetails) {
     let earlier = batch.writes.len();
     put_transactions(batch, slot, transactions);
+    let mut writes = Vec::new();
+    for write in details.writes.iter().filter(|write| is_kept(write)) {
+        encode_write(&mut writes, write, None);
+    }
+    batch.put(Space::Transactions, Detail::Writes.key(slot), writes);
     put_details(batch, earlier, slot, transactions.len(), details);
 }
 
-/// Stores the header, the writes and the size. The writes of `batch` from `earlier` on count toward the size.
+fn is_kept(write: &AccountWrite) -> bool {
+    !ROLLING_SYSVARS.contains(&write.address)
+}
+
+/// Stores the header and the size. The writes of `batch` from `earlier` on count toward the size.
 fn put_details(batch: &mut Batch, earlier: usize, slot: Slot, transactions: usize, details: &BlockDetails) {
     details.header.iter().for_each(|header| put_header(batch, slot, header));
-    let mut row = Vec::new();
-    for write in details
-        .writes
-        .iter()
-        .filter(|write| !ROLLING_SYSVARS.contains(&write.address))
-    {
-        encode_write(&mut row, write);
-    }
-    batch.put(Space::Transactions, Detail::Writes.key(slot), row);
     let length = |write: &Write| {
         if let Write::Put(_, key, value) = write {
             key.len() + value.len()
@@ -85,16 +88,22 @@ fn put_details(batch: &mut Batch, earlier: usize, slot: Slot, transactions: usiz
     );
 }
 
-fn encode_write(
-    row: &mut Vec<u8>,
-    AccountWrite {
+/// With a `digest`, the data are in a row of their own.
+fn encode_write(row: &mut Vec<u8>, write: &AccountWrite, digest: Option<&Digest>) {
+    let AccountWrite {
         address,
         account,
         writer,
-    }: &AccountWrite,
-) {
+    } = write;
     let data = account.data();
-    let used = data.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+    let (used, stored) = match digest {
+        Some(digest) => (BY_HASH, &digest[..]),
+        None => {
+            let used = data.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+            (used as u32, &data[..used])
+        }
+    };
+
     row.extend([address.to_bytes(), account.owner().to_bytes()].as_flattened());
     row.extend(
         [account.lamports(), account.rent_epoch()]
@@ -103,23 +112,30 @@ fn encode_write(
     );
     row.push(account.executable().into());
     row.extend(
-        [writer.unwrap_or(NO_WRITER), data.len() as u32, used as u32]
+        [writer.unwrap_or(NO_WRITER), data.len() as u32, used]
             .map(u32::to_le_bytes)
             .as_flattened(),
     );
-    row.extend(&data[..used]);
+    row.extend(stored);
 }
 
-fn decode_writes(row: &[u8]) -> Result<Vec<AccountWrite>, ReadError> {
+/// Each write, with the hash of its data if those are in a row of their own.
+fn decode_writes(row: &[u8]) -> Result<Vec<(AccountWrite, Option<Digest>)>, ReadError> {
     let (mut row, mut writes) = (Reader::new(row), Vec::new());
     while !row.rest().is_empty() {
         let (address, owner, lamports, rent_epoch) = (row.pubkey()?, row.pubkey()?, row.u64()?, row.u64()?);
-        let (executable, writer, length, used) = (row.flag()?, row.u32()?, row.u32()? as usize, row.u32()? as usize);
-        if !(used..=DATA_BYTES_MAX).contains(&length) {
+        let (executable, writer, length, used) = (row.flag()?, row.u32()?, row.u32()? as usize, row.u32()?);
+        let mut data = Vec::new();
+        let mut digest = None;
+        if used == BY_HASH {
+            digest = Some(row.hash()?.to_bytes());
+        } else if (used as usize..=DATA_BYTES_MAX).contains(&length) {
+            data = row.bytes(used as usize)?.to_vec();
+            data.resize(length, 0);
+        } else {
             return Err(ReadError::Truncated);
         }
-        let mut data = row.bytes(used)?.to_vec();
-        data.resize(length, 0);
+
         let account = Account {
             lamports,
             data,
@@ -128,11 +144,12 @@ fn decode_writes(row: &[u8]) -> Result<Vec<AccountWrite>, ReadError> {
             rent_epoch,
         }
         .into();
-        writes.push(AccountWrite {
+        let write = AccountWrite {
             address,
             account,
             writer: (writer != NO_WRITER).then_some(writer),
-        });
+        };
+        writes.push((write, digest));
     }
     Ok(writes)
 }
@@ -171,8 +188,47 @@ impl Ledger {
                 put_transactions(&mut batch, slot, transactions);
             }
         }
+        self.put_writes(&mut batch, slot, &block.details)?;
         put_details(&mut batch, 0, slot, transactions.len(), &block.details);
         Ok(batch)
+    }
+
+    fn put_writes(&self, batch: &mut Batch, slot: Slot, details: &BlockDetails) -> Result<(), LedgerError> {
+        let mut row = Vec::new();
+        for (index, write) in details.writes.iter().enumerate().filter(|(_, write)| is_kept(write)) {
+            let data = write.account.data();
+            if data.len() < LARGE_BYTES {
+                encode_write(&mut row, write, None);
+                continue;
+            }
+            let before = details.before.get(index).and_then(Option::as_ref);
+            let digest = large_data::put(&*self.store, batch, slot, before.map(|before| before.data()), data)?;
+            encode_write(&mut row, write, Some(&digest));
+        }
+        batch.put(Space::Transactions, Detail::Writes.key(slot), row);
+        Ok(())
+    }
+
+    /// The accounts that a block wrote. `None` if the data of one have been purged.
+    fn writes(&self, slot: Slot) -> Result<Option<Vec<AccountWrite>>, LedgerError> {
+        let row = self.store.get(Space::Transactions, &Detail::Writes.key(slot))?;
+        let stored = decode_writes(&row.unwrap_or_default()).or(Err(LedgerError::Corrupt { what: "an account" }))?;
+
+        let mut writes = Vec::with_capacity(stored.len());
+        for (mut write, digest) in stored {
+            if let Some(digest) = digest {
+                let Some(data) = large_data::get(&*self.store, slot, &digest, DATA_BYTES_MAX)? else {
+                    return Ok(None);
+                };
+                write.account = Account {
+                    data,
+                    ..write.account.into()
+                }
+                .into();
+            }
+            writes.push(write);
+        }
+        Ok(Some(writes))
     }
 
     /// The header of a block.
@@ -229,11 +285,9 @@ impl Ledger {
         let Some(block) = self.block(slot)? else {
             return Ok(None);
         };
-        let row = self
-            .store
-            .get(Space::Transactions, &Detail::Writes.key(slot))?
-            .unwrap_or_default();
-        let writes = decode_writes(&row).map_err(|_| LedgerError::Corrupt { what: "an account" })?;
+        let Some(writes) = self.writes(slot)? else {
+            return Ok(None);
+        };
         let (header, size) = (self.header(slot)?, self.size(slot)?);
         // Read last, because shreds are removed first.
         let entries: Vec<EntryOutline> = self.entries(slot)?.iter().map(EntryOutline::from).collect();
@@ -270,8 +324,8 @@ mod tests {
             let (address, data) = (Pubkey::new_from_array([1; 32]), [data, vec![0; zeros]].concat());
             let account = Account { lamports: 5, data, rent_epoch: 7, ..Account::default() }.into();
             let (write, mut row) = (AccountWrite { address, account, writer: writer.map(u32::from) }, Vec::new());
-            encode_write(&mut row, &write);
-            prop_assert_eq!(decode_writes(&row), Ok(vec![write]));
+            encode_write(&mut row, &write, None);
+            prop_assert_eq!(decode_writes(&row), Ok(vec![(write, None)]));
             prop_assert!(decode_writes(&row[..1 + cut % (row.len() - 1)]).is_err());
         }
     }

@@ -1,9 +1,15 @@
 //! The history of an address.
 
-use crate::{Ledger, LedgerError, SlotMeta, index::Indexes, keys, keys::Place, results::TransactionReader};
+use crate::{Ledger, LedgerError, index::Indexes, keys, keys::Place, results::TransactionReader};
+use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
-use sundog_types::{Pubkey, Signature, Slot, store::Space};
+use std::cmp::Ordering;
+use sundog_types::{
+    Pubkey, Signature, Slot,
+    executed::ExecutedTransaction,
+    store::{Space, Store},
+};
 
 /// The most lines in one answer, the same as in Solana's RPC.
 pub const HISTORY_LIMIT: usize = 1_000;
@@ -19,7 +25,7 @@ const MEMO_PROGRAMS: [Pubkey; 3] = [
     Pubkey::from_str_const("Memo4c2pN8afCj432Lb7RMVKi9PbQnnW7ewFFaV3oAH"),
 ];
 
-/// Which part of an address's history to return.
+/// Which part of an address's history to return, by signatures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Page {
     /// Start after this transaction, going back in time. If it is unknown, nothing is found.
@@ -28,6 +34,67 @@ pub struct Page {
     pub until: Option<Signature>,
     /// The most lines to return, capped at [`HISTORY_LIMIT`].
     pub limit: usize,
+}
+
+/// The direction in which a history is read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Order {
+    #[default]
+    NewestFirst,
+    OldestFirst,
+}
+
+impl Order {
+    /// Which of two places comes first.
+    #[must_use]
+    pub fn compare(self, one: &Place, other: &Place) -> Ordering {
+        match self {
+            Self::NewestFirst => other.cmp(one),
+            Self::OldestFirst => one.cmp(other),
+        }
+    }
+
+    /// Reads the next rows between two keys that ascend with time, and narrows the keys to the remaining ones.
+    pub(crate) fn read(
+        self,
+        store: &dyn Store,
+        space: Space,
+        from: &mut Vec<u8>,
+        to: &mut Vec<u8>,
+        limit: usize,
+    ) -> Result<Vec<(Bytes, Bytes)>, LedgerError> {
+        let rows = match self {
+            _ if from >= to => Vec::new(),
+            Self::NewestFirst => store.range_back(space, from, to, limit)?,
+            Self::OldestFirst => store.range(space, from, to, limit)?,
+        };
+        match (self, rows.last()) {
+            (Self::NewestFirst, Some((last, _))) => *to = last.to_vec(),
+            (Self::OldestFirst, Some((last, _))) => *from = [last, &[0][..]].concat(),
+            (_, None) => {}
+        }
+        Ok(rows)
+    }
+}
+
+/// Which part of an address's history to return, by the places of its transactions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Window {
+    /// Only transactions newer than this place.
+    pub after: Option<Place>,
+    /// Only transactions older than this place.
+    pub before: Option<Place>,
+    pub order: Order,
+    /// The most lines to return, capped at [`HISTORY_LIMIT`].
+    pub limit: usize,
+}
+
+impl Window {
+    /// Whether a place is between its ends.
+    #[must_use]
+    pub fn contains(&self, place: Place) -> bool {
+        Some(place) > self.after && self.before.is_none_or(|before| place < before)
+    }
 }
 
 /// A line of an address's history.
@@ -46,6 +113,25 @@ pub struct AddressRecord {
     pub block_time: Option<i64>,
 }
 
+impl AddressRecord {
+    pub(crate) fn new((slot, index): Place, executed: &ExecutedTransaction, block_time: Option<i64>) -> Self {
+        Self {
+            signature: executed.signature(),
+            slot,
+            index,
+            err: executed.meta.status.clone().err(),
+            memo: memo(&executed.transaction),
+            block_time,
+        }
+    }
+
+    /// Its slot and its position in the block.
+    #[must_use]
+    pub const fn place(&self) -> Place {
+        (self.slot, self.index)
+    }
+}
+
 impl Ledger {
     /// The transactions that name an address, newest first, from the slots that `on_fork` accepts.
     ///
@@ -57,127 +143,120 @@ impl Ledger {
         page: &Page,
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Vec<AddressRecord>, LedgerError> {
-        let (mut found, mut reader) = (Vec::<AddressRecord>::new(), TransactionReader::new(self));
-        for (slot, index) in self.places_of(address, page, on_fork)? {
-            // The block may have been removed or replaced in the meantime.
-            let record = reader.get((slot, index))?;
-            let Some(record) = record.filter(|record| record.addresses().any(|named| named == address)) else {
-                continue;
-            };
-            let block_time = match found.last().filter(|last| last.slot == slot) {
-                Some(last) => last.block_time,
-                None => self
-                    .slot_meta(slot)?
-                    .filter(SlotMeta::executed)
-                    .map(|meta| meta.block_time),
-            };
-            let (signature, err, memo) = (
-                record.signature(),
-                record.meta.status.clone().err(),
-                memo(&record.transaction),
-            );
-            found.push(AddressRecord {
-                signature,
-                slot,
-                index,
-                err,
-                memo,
-                block_time,
-            });
+        let place = |signature: Option<Signature>| match signature {
+            Some(signature) => Ok(self
+                .transaction_on(&signature, on_fork)?
+                .map(|found| (found.slot, found.index))),
+            None => Ok::<_, LedgerError>(None),
+        };
+        let window = Window {
+            after: place(page.until)?,
+            before: place(page.before)?,
+            order: Order::NewestFirst,
+            limit: page.limit,
+        };
+        if page.before.is_some() && window.before.is_none() {
+            return Ok(Vec::new());
         }
-        Ok(found)
+        self.history(address, &window, on_fork)
     }
 
-    /// The slots and positions of the transactions of a page.
-    fn places_of(
+    /// The transactions in a window that name an address, from the slots that `on_fork` accepts.
+    ///
+    /// # Errors
+    /// If the store fails or something does not decode.
+    pub fn history(
         &self,
         address: &Pubkey,
-        page: &Page,
+        window: &Window,
         on_fork: &dyn Fn(Slot) -> bool,
-    ) -> Result<Vec<(Slot, u32)>, LedgerError> {
-        let place = |signature| {
-            Ok::<_, LedgerError>(
-                self.transaction_on(signature, on_fork)?
-                    .map(|found| (found.slot, found.index)),
-            )
+    ) -> Result<Vec<AddressRecord>, LedgerError> {
+        let window = Window {
+            limit: window.limit.min(HISTORY_LIMIT),
+            ..*window
         };
-        let before = page.before.as_ref().map_or(Ok(Some((Slot::new(u64::MAX), 0))), place)?;
-        let Some(before) = before else { return Ok(Vec::new()) };
-        let until = page.until.as_ref().map_or(Ok(None), place)?;
         let query = Query {
             address,
-            before,
-            until,
-            limit: page.limit.min(HISTORY_LIMIT),
+            window,
             on_fork,
         };
         let mut places = query.indexed(self)?;
         places.extend(query.standalone(self)?);
-        places.sort_unstable_by(|one, other| other.cmp(one));
+        places.sort_unstable_by(|one, other| window.order.compare(one, other));
         places.dedup();
-        places.truncate(query.limit);
-        Ok(places)
+        places.truncate(window.limit);
+
+        let mut reader = TransactionReader::new(self);
+        let mut found = Vec::<AddressRecord>::new();
+        for place in places {
+            // The block may have been removed or replaced in the meantime.
+            let record = reader.get(place)?;
+            let Some(record) = record.filter(|record| record.addresses().any(|named| named == address)) else {
+                continue;
+            };
+            let block_time = match found.last().filter(|last| last.slot == place.0) {
+                Some(last) => last.block_time,
+                None => self.block_time(place.0)?,
+            };
+            found.push(AddressRecord::new(place, &record, block_time));
+        }
+        Ok(found)
     }
 }
 
-/// A page of an address's history, between two places.
+/// Finds the places of a window.
 struct Query<'a> {
     address: &'a Pubkey,
-    before: Place,
-    until: Option<Place>,
-    limit: usize,
+    window: Window,
     on_fork: &'a dyn Fn(Slot) -> bool,
 }
 
 impl Query<'_> {
+    fn oldest_slot(&self) -> Slot {
+        self.window.after.unwrap_or_default().0
+    }
+
+    fn newest(&self) -> Place {
+        self.window.before.unwrap_or((Slot::new(u64::MAX), 0))
+    }
+
     fn indexed(&self, ledger: &Ledger) -> Result<Vec<Place>, LedgerError> {
         let (mut found, mut blocks) = (Vec::new(), 0);
         let (mut current, mut is_on_fork) = (None, false);
-        Indexes { ledger }.visit_address(
-            self.address,
-            self.until.unwrap_or_default().0..=self.before.0,
-            &mut |place| {
-                if current.replace(place.0) != Some(place.0) {
-                    is_on_fork = (self.on_fork)(place.0);
-                    blocks += 1;
-                }
-                if is_on_fork && place < self.before && Some(place) > self.until {
-                    found.push(place);
-                }
-                Ok(found.len() < self.limit && blocks <= HISTORY_SCAN_MAX)
-            },
-        )?;
+        let slots = self.oldest_slot()..=self.newest().0;
+        Indexes { ledger }.visit_address(self.address, slots, self.window.order, &mut |place| {
+            if current.replace(place.0) != Some(place.0) {
+                is_on_fork = (self.on_fork)(place.0);
+                blocks += 1;
+            }
+            if is_on_fork && self.window.contains(place) {
+                found.push(place);
+            }
+            Ok(found.len() < self.window.limit && blocks <= HISTORY_SCAN_MAX)
+        })?;
         Ok(found)
     }
 
+    /// It may find more than the limit, and those of one block are in no particular order.
     fn standalone(&self, ledger: &Ledger) -> Result<Vec<Place>, LedgerError> {
-        let Self {
-            address,
-            before,
-            until,
-            limit,
-            on_fork,
-        } = *self;
-        let from = keys::address(address, until.unwrap_or_default().0);
-        let mut to = keys::format_3::address(address, before.0, before.1);
+        let Window { order, limit, .. } = self.window;
+        let (last_slot, last_index) = self.newest();
+        let mut from = keys::address(self.address, self.oldest_slot()).to_vec();
+        let mut to = keys::format_3::address(self.address, last_slot, last_index);
+
         let mut found = Vec::new();
         for _ in 0..HISTORY_SCAN_MAX / PAGE_ROWS {
-            let rows = ledger.store.range_back(Space::Addresses, &from, &to, PAGE_ROWS)?;
+            let rows = order.read(&*ledger.store, Space::Addresses, &mut from, &mut to, PAGE_ROWS)?;
             for (key, value) in &rows {
                 let (slot, indexes) = decode_row(key, value)?;
-                if found.len() < limit && on_fork(slot) {
-                    let places = indexes.iter().rev().map(|index| (slot, u32::from_be_bytes(*index)));
-                    found.extend(
-                        places
-                            .filter(|place| *place < before && Some(*place) > until)
-                            .take(limit - found.len()),
-                    );
+                if found.len() < limit && (self.on_fork)(slot) {
+                    let places = indexes.iter().map(|index| (slot, u32::from_be_bytes(*index)));
+                    found.extend(places.filter(|place| self.window.contains(*place)));
                 }
             }
-            let Some((lowest, _)) = rows.last().filter(|_| rows.len() == PAGE_ROWS && found.len() < limit) else {
+            if rows.len() < PAGE_ROWS || found.len() >= limit {
                 break;
-            };
-            to = lowest.to_vec();
+            }
         }
         Ok(found)
     }
@@ -195,7 +274,7 @@ fn decode_row<'a>(key: &'a [u8], value: &'a [u8]) -> Result<(Slot, &'a [[u8; 4]]
 }
 
 /// The text of a transaction's memo instructions: each one's length in brackets, then the text, joined by semicolons.
-pub(crate) fn memo(transaction: &VersionedTransaction) -> Option<String> {
+fn memo(transaction: &VersionedTransaction) -> Option<String> {
     let keys = transaction.message.static_account_keys();
     let memos = transaction.message.instructions().iter().filter_map(|instruction| {
         let program = keys.get(usize::from(instruction.program_id_index))?;

@@ -4,13 +4,13 @@ use crate::LedgerError;
 use sundog_types::{Pubkey, Signature, Slot};
 
 /// The version of the layout of keys and values. Any change to either increments it; a new kind of row does not.
-pub(crate) const FORMAT: u64 = 5;
+pub(crate) const FORMAT: u64 = 6;
 
 /// Results in a row. They compress well together, and reading one of them decompresses all.
 pub(crate) const ROW_RESULTS: usize = 32;
 
 /// The slot of a transaction, and its position in the block.
-pub(crate) type Place = (Slot, u32);
+pub type Place = (Slot, u32);
 
 pub(crate) const ROOT: &[u8] = b"ledger/root";
 pub(crate) const LED: &[u8] = b"ledger/led";
@@ -21,7 +21,7 @@ pub(crate) const PURGED: &[u8] = b"ledger/purged";
 pub(crate) const MERGED: &[u8] = b"ledger/merged";
 
 /// What is stored of a slot in the space of slots, by the prefix of its key.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Family {
     Meta = b'm',
@@ -34,6 +34,7 @@ pub(crate) enum Family {
     SignatureTable = b'i',
     AddressTable = b'j',
     Run = b'k',
+    LargeData = b'l',
 }
 
 impl Family {
@@ -42,6 +43,19 @@ impl Family {
         key[1..].copy_from_slice(&slot.get().to_be_bytes());
         key
     }
+}
+
+/// The slots that share their rows of large data. Each such window stores an account whole once.
+pub(crate) const DATA_WINDOW_SLOTS: u64 = 256;
+const _: () = assert!(DATA_WINDOW_SLOTS.is_power_of_two());
+
+/// The last slot of a slot's window. The window's rows are stored under it, so that they are purged with it.
+pub(crate) fn data_window(slot: Slot) -> Slot {
+    Slot::new(slot.get() | (DATA_WINDOW_SLOTS - 1))
+}
+
+pub(crate) fn large_data(slot: Slot, digest: &[u8; 32]) -> Vec<u8> {
+    [&Family::LargeData.key(data_window(slot))[..], digest].concat()
 }
 
 /// The first key of a slot in the spaces that are ordered by slot.

@@ -29,10 +29,11 @@
 //! | `Slots` | `a`, slot, block id | the same for another version of the slot; with an index, its data shreds |
 //! | `Slots` | `i` or `j`, slot | the block's index by signature or by address, until it is merged into a run |
 //! | `Slots` | `k`, slot | the buckets of the run that ends at this slot |
+//! | `Slots` | `l`, last slot of a window, hash | a large account's data, as a patch |
 //! | `Transactions` | slot, 255, `r`, row | up to 32 results, each with the place of its transaction in the shreds |
 //! | `Transactions` | slot, 255, `h` | the block's [`Header`](sundog_types::header::Header) |
 //! | `Transactions` | slot, 255, `s` | how much the block has of everything |
-//! | `Transactions` | slot, 255, `w` | the accounts that it wrote, without the zeros at their ends |
+//! | `Transactions` | slot, 255, `w` | the accounts that it wrote, without the zeros at their ends, or with the hash of large data |
 //! | `Signatures`, `Addresses` | 255 eight times, bucket, slot | one bucket of the run that starts at this slot |
 //! | `Singles` | a name | root, last led slot, genesis hash, format, purge and merge progress, coordinated restarts |
 //!
@@ -63,6 +64,7 @@ mod frozen;
 mod history;
 mod index;
 mod keys;
+mod large_data;
 mod memory;
 mod meta;
 mod overlay;
@@ -88,12 +90,14 @@ pub use block::{Block, Located};
 pub use details::{put_block, put_header};
 pub use error::LedgerError;
 pub use frozen::FrozenBlock;
-pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Page};
+pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Order, Page, Window};
+pub use index::rooted_signatures::{Depth, RootedSignatures};
+pub use keys::Place;
 pub use memory::{MemoryStore, PENDING_MAX};
 pub use meta::SlotMeta;
 pub use overlay::Overlay;
 pub use read::Ledger;
-pub use recovery::{copy_shreds, slot_of_row};
+pub use recovery::{copy_shreds, remove_row, slots_of_row};
 pub use restarts::{Restarts, put_restarts};
 pub use single::SingleShreds;
 pub use standalone::put_transactions;

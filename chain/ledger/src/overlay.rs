@@ -1,9 +1,7 @@
 //! Reads that include the blocks which still wait for the disk. The cluster can confirm a block while this node's disk
 //! is stalled, and the node must not deny it then.
 
-use crate::{
-    AddressRecord, Block, FrozenBlock, HISTORY_LIMIT, Ledger, LedgerError, Located, Page, SlotMeta, history::memo,
-};
+use crate::{AddressRecord, Block, FrozenBlock, HISTORY_LIMIT, Ledger, LedgerError, Located, SlotMeta, Window};
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_types::{Pubkey, Signature, Slot, compact::CompactCollect, executed::ExecutedTransaction};
 
@@ -85,48 +83,37 @@ impl<'a> Overlay<'a> {
             .transaction_on(signature, &|slot| self.is_written(slot) && on_fork(slot))
     }
 
-    /// The transactions that name an address, newest first.
+    /// A transaction, from the block of a known slot.
     ///
     /// # Errors
     /// If the ledger cannot be read.
-    pub fn signatures_for_address(
+    pub fn transaction_in(&self, slot: Slot, signature: &Signature) -> Result<Option<Located>, LedgerError> {
+        if self.is_written(slot) {
+            return self.ledger.transaction_in(slot, signature);
+        }
+        self.transaction_on(signature, &|other| other == slot)
+    }
+
+    /// The transactions in a window that name an address.
+    ///
+    /// # Errors
+    /// If the ledger cannot be read.
+    pub fn history(
         &self,
         address: &Pubkey,
-        page: &Page,
+        window: &Window,
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Vec<AddressRecord>, LedgerError> {
-        let mut rest = Page {
-            limit: page.limit.min(HISTORY_LIMIT),
-            ..*page
-        };
-        let mut found = Vec::new();
-
-        // Parents are written first, so a fork's unwritten blocks are its newest.
+        let is_wanted = |slot| self.is_written(slot) && on_fork(slot);
+        let mut found = self.ledger.history(address, window, &is_wanted)?;
         for (block, index, record) in self.newest_first(on_fork) {
-            let signature = record.signature();
-            if rest.limit == 0 || rest.until == Some(signature) {
-                return Ok(found);
-            }
-            if rest.before.is_none() && record.addresses().any(|named| named == address) {
-                let (err, memo) = (record.meta.status.clone().err(), memo(&record.transaction));
-                let block_time = Some(block.meta.block_time);
-                found.push(AddressRecord {
-                    signature,
-                    slot: block.slot,
-                    index,
-                    err,
-                    memo,
-                    block_time,
-                });
-                rest.limit -= 1;
-            }
-            if rest.before == Some(signature) {
-                rest.before = None;
+            let place = (block.slot, index);
+            if window.contains(place) && record.addresses().any(|named| named == address) {
+                found.push(AddressRecord::new(place, record, Some(block.meta.block_time)));
             }
         }
-
-        let is_wanted = |slot| self.is_written(slot) && on_fork(slot);
-        found.extend(self.ledger.signatures_for_address(address, &rest, &is_wanted)?);
+        found.sort_by(|one, other| window.order.compare(&one.place(), &other.place()));
+        found.truncate(window.limit.min(HISTORY_LIMIT));
         Ok(found)
     }
 

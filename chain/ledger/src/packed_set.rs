@@ -86,7 +86,7 @@ fn code_half(shreds: &[&Shred<Signed>]) -> Option<CodeHalf> {
 
 /// The shreds as they were received.
 pub(crate) fn unpack(packed: &[u8]) -> Result<Vec<Bytes>, LedgerError> {
-    let (half, bare) = try_unpack(packed).ok_or(CORRUPT)?;
+    let (half, bare) = try_unpack(packed, SHREDS_PER_KIND).ok_or(CORRUPT)?;
     let mut shreds: Vec<Vec<u8>> = bare.chunks(DATA_SHRED_SIZE).map(<[u8]>::to_vec).collect();
     if !write_proofs(&mut shreds, half) {
         return Err(CORRUPT);
@@ -96,17 +96,22 @@ pub(crate) fn unpack(packed: &[u8]) -> Result<Vec<Bytes>, LedgerError> {
 
 /// The shreds with zeros for their proofs, which saves hashing the set when only its data is needed.
 pub(crate) fn unpack_without_proofs(packed: &[u8]) -> Result<Vec<Bytes>, LedgerError> {
-    let bare = Bytes::from(try_unpack(packed).ok_or(CORRUPT)?.1);
+    unpack_first(packed, SHREDS_PER_KIND)
+}
+
+/// The same for the first `count` shreds. The transactions of a small block are all in its first.
+pub(crate) fn unpack_first(packed: &[u8], count: usize) -> Result<Vec<Bytes>, LedgerError> {
+    let bare = Bytes::from(try_unpack(packed, count).ok_or(CORRUPT)?.1);
     Ok(bare
         .chunks(DATA_SHRED_SIZE)
         .map(|shred| bare.slice_ref(shred))
         .collect())
 }
 
-/// The top of the code half, and the shreds one after the other.
-fn try_unpack(packed: &[u8]) -> Option<(&CodeHalf, Vec<u8>)> {
+/// The top of the code half, and the first `count` shreds one after the other.
+fn try_unpack(packed: &[u8], count: usize) -> Option<(&CodeHalf, Vec<u8>)> {
     let (half, mut rest): (&CodeHalf, &[u8]) = packed.split_first_chunk()?;
-    let mut shreds = vec![0; SHREDS_PER_KIND * DATA_SHRED_SIZE];
+    let mut shreds = vec![0; count * DATA_SHRED_SIZE];
     let mut before: &Payload = &[0; DATA_SHRED_SIZE];
     for shred in shreds.as_chunks_mut().0 {
         let (mode, pieces) = rest.split_first()?;
@@ -119,7 +124,7 @@ fn try_unpack(packed: &[u8]) -> Option<(&CodeHalf, Vec<u8>)> {
         View::read(shred).ok().filter(|view| view.kind() == Kind::Data)?;
         before = shred;
     }
-    rest.is_empty().then_some((half, shreds))
+    (rest.is_empty() || count < SHREDS_PER_KIND).then_some((half, shreds))
 }
 
 fn xor(target: &mut Payload, other: &Payload) {

@@ -38,6 +38,7 @@ impl Ledger {
         for family in [
             SignatureTable,
             AddressTable,
+            Family::LargeData,
             Alternate,
             Outline,
             Timeline,

@@ -56,8 +56,8 @@ impl Ledger {
         match self.number(keys::FORMAT_NAME, "its format")?.unwrap_or(0) {
             keys::FORMAT => Ok(()),
             3 => self.leave_format_3(),
-            // Its rows are read as they are, but earlier versions must not open the ledger again.
-            4 => self.mark_format(Batch::default()),
+            // Their rows are read as they are, but earlier versions must not open the ledger again.
+            4 | 5 => self.mark_format(Batch::default()),
             stored => Err(LedgerError::OtherFormat {
                 stored,
                 wanted: keys::FORMAT,
@@ -155,6 +155,13 @@ impl Ledger {
     pub fn slot_meta(&self, slot: Slot) -> Result<Option<SlotMeta>, LedgerError> {
         let value = self.store.get(Space::Slots, &Family::Meta.key(slot))?;
         value.map(|value| self.with_root_mark(slot, &value)).transpose()
+    }
+
+    /// The time of a block that was executed, in seconds since the Unix epoch.
+    pub(crate) fn block_time(&self, slot: Slot) -> Result<Option<i64>, LedgerError> {
+        let value = self.store.get(Space::Slots, &Family::Meta.key(slot))?;
+        let meta: Option<SlotMeta> = value.map(|value| decode(&value, "metadata of a slot")).transpose()?;
+        Ok(meta.filter(SlotMeta::executed).map(|meta| meta.block_time))
     }
 
     fn with_root_mark(&self, slot: Slot, value: &[u8]) -> Result<SlotMeta, LedgerError> {

@@ -1,21 +1,55 @@
 //! Access to raw rows, for repairing the ledger of a stopped node.
 
-use crate::{Ledger, LedgerError, keys};
+use crate::{
+    Ledger, LedgerError,
+    keys::{self, DATA_WINDOW_SLOTS, Family},
+    sweep::Sweep,
+};
 use sundog_types::{
     Slot,
     shred::MAX_SHREDS_PER_SLOT,
     store::{Batch, Space},
 };
 
-/// The slot with which a row is purged. `None` in the spaces that are not ordered by slot.
+/// The slots whose blocks may need a row. There are none in the spaces that are not ordered by slot.
 #[must_use]
-pub fn slot_of_row(space: Space, key: &[u8]) -> Option<Slot> {
+pub fn slots_of_row(space: Space, key: &[u8]) -> Vec<Slot> {
     let from_slot = match space {
         Space::DataShreds | Space::FecSets | Space::Transactions => key,
-        Space::Slots => key.get(1..)?,
-        Space::Signatures | Space::Addresses | Space::Accounts | Space::Singles => return None,
+        Space::Slots => key.get(1..).unwrap_or_default(),
+        Space::Signatures | Space::Addresses | Space::Accounts | Space::Singles => &[],
     };
-    Some(Slot::new(u64::from_be_bytes(*from_slot.first_chunk()?)))
+    let Some(last) = from_slot.first_chunk().copied().map(u64::from_be_bytes) else {
+        return Vec::new();
+    };
+    let earlier = if is_large_data(space, key) {
+        DATA_WINDOW_SLOTS - 1
+    } else {
+        0
+    };
+    (last.saturating_sub(earlier)..=last).map(Slot::new).collect()
+}
+
+/// Removes a row, with those that may build on it.
+///
+/// # Errors
+/// If the store fails.
+pub fn remove_row(batch: &mut Batch, ledger: &Ledger, space: Space, key: &[u8]) -> Result<(), LedgerError> {
+    batch.delete(space, key.to_vec());
+    if !is_large_data(space, key) {
+        return Ok(());
+    }
+    let last = slots_of_row(space, key).pop().unwrap_or_default();
+    let mut sweep = Sweep {
+        store: &*ledger.store,
+        room: usize::MAX,
+        batch,
+    };
+    sweep.rows(space, &Family::LargeData.key(last), &Family::LargeData.key(last.next()))
+}
+
+fn is_large_data(space: Space, key: &[u8]) -> bool {
+    space == Space::Slots && key.first() == Some(&(Family::LargeData as u8))
 }
 
 /// Stores another ledger's shreds of a slot.

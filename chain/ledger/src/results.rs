@@ -118,7 +118,7 @@ pub(crate) fn block_transactions(ledger: &Ledger, slot: Slot) -> Result<Option<V
 /// Reads single transactions. Neighbors are cheap, because the last rows stay unpacked.
 pub(crate) struct TransactionReader<'a> {
     ledger: &'a Ledger,
-    /// The last FEC set as it is stored, and its shreds.
+    /// The last FEC set as it is stored, and its first shreds.
     set: Option<(Bytes, Vec<Bytes>)>,
     standalone: Vec<Located>,
 }
@@ -169,8 +169,10 @@ impl<'a> TransactionReader<'a> {
     fn shred(&mut self, slot: Slot, index: ShredIndex) -> Result<Option<Bytes>, LedgerError> {
         self.ledger.data_shred_from(slot, index, |stored, place| {
             let shreds = match self.set.take() {
-                Some((known, shreds)) if known == stored => shreds,
-                _ => packed_set::unpack_without_proofs(&stored)?,
+                Some((known, shreds)) if known == stored && place < shreds.len() => shreds,
+                // A second read of this set shows that the caller wants neighbors.
+                Some((known, _)) if known == stored => packed_set::unpack_without_proofs(&stored)?,
+                _ => packed_set::unpack_first(&stored, place + 1)?,
             };
             Ok(self.set.insert((stored, shreds)).1[place].clone())
         })

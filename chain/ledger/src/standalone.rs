@@ -107,6 +107,12 @@ pub(crate) struct Standalone<'a> {
 }
 
 impl Standalone<'_> {
+    /// Whether the ledger has any.
+    pub(crate) fn has_any(&self) -> Result<bool, LedgerError> {
+        let first_run = keys::bucket(0, Slot::ZERO);
+        Ok(!self.store.keys(Space::Signatures, &[], &first_run, 1)?.is_empty())
+    }
+
     /// The places that may hold a signature.
     pub(crate) fn places(&self, signature: &Signature) -> Result<Vec<Place>, LedgerError> {
         let ends = [Slot::ZERO, Slot::new(u64::MAX)];

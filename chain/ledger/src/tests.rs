@@ -3,11 +3,15 @@
 use crate::*;
 use bytes::Bytes;
 use proptest::prelude::*;
+use solana_account::Account;
 use solana_transaction::{Transaction, versioned::VersionedTransaction};
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::Range,
+    sync::{Arc, LazyLock},
+};
 use sundog_types::{
     FecSetIndex, Hash, Pubkey, ShredIndex, Signature, Slot,
-    block::BlockDetails,
+    block::{AccountWrite, BlockDetails},
     entry::{Entry, encode_batch},
     executed::{ExecutedTransaction, StatusMeta},
     shred::{
@@ -318,14 +322,34 @@ fn results_are_never_joined_with_the_shreds_of_another_version() {
 }
 
 #[test]
-fn a_ledger_of_format_4_is_marked_so_that_earlier_versions_refuse_it() {
-    let fixture = Fixture::new();
-    fixture.ledger.claim(&Hash::default()).unwrap();
-    fixture.write(|batch| batch.put(Space::Singles, keys::FORMAT_NAME, 4_u64.to_be_bytes().to_vec()));
-    fixture.add_standalone(&block(4, 0..9));
-    fixture.ledger.claim(&Hash::default()).unwrap();
-    assert_eq!(fixture.ledger.number(keys::FORMAT_NAME, "a format").unwrap(), Some(5));
-    assert_eq!(fixture.ledger.transactions(Slot::new(4)).unwrap().len(), 9);
+fn a_ledger_of_format_4_or_5_is_marked_so_that_earlier_versions_refuse_it() {
+    for format in [4_u64, 5] {
+        let fixture = Fixture::new();
+        fixture.ledger.claim(&Hash::default()).unwrap();
+        fixture.write(|batch| batch.put(Space::Singles, keys::FORMAT_NAME, format.to_be_bytes().to_vec()));
+        // Both formats keep even a large account in its block's row.
+        let mut made = block(4, 0..9);
+        let account = Account {
+            lamports: 1,
+            data: vec![7; 100_000],
+            ..Account::default()
+        };
+        Arc::make_mut(&mut made.0.details).writes = vec![AccountWrite {
+            address: address(2),
+            account: account.into(),
+            writer: None,
+        }];
+        fixture.write(|batch| put_shreds(batch, &made.1));
+        fixture.add_standalone(&made);
+
+        fixture.ledger.claim(&Hash::default()).unwrap();
+        assert_eq!(fixture.ledger.number(keys::FORMAT_NAME, "a format").unwrap(), Some(6));
+        let (read, details) = fixture.ledger.whole_block(Slot::new(4)).unwrap().unwrap();
+        assert_eq!(
+            (read.transactions, details),
+            (made.0.transactions, (*made.0.details).clone())
+        );
+    }
 }
 
 #[test]
@@ -394,16 +418,199 @@ fn unwritten_blocks_read_as_they_will_once_they_are_written() {
         );
     }
 
-    let bounds = || signatures().map(Some).chain([None]);
-    for (before, until) in bounds().flat_map(|before| bounds().map(move |until| (before, until))) {
+    for (each, slot) in signatures().flat_map(|each| [2, 4].map(|slot| (each, Slot::new(slot)))) {
+        let expected = whole.transaction_on(&each, &|other| other == slot).unwrap();
+        assert_eq!(overlay.transaction_in(slot, &each).unwrap(), expected);
+    }
+
+    let bounds = || {
+        (2..10)
+            .map(|number| Some((Slot::new(number / 2), number as u32 % 2)))
+            .chain([None])
+    };
+    for (before, after) in bounds().flat_map(|before| bounds().map(move |after| (before, after))) {
         for (named, limit) in [(EVERYONE, 1), (EVERYONE, 4), (EVERYONE, 9), (address(8), 9)] {
-            let page = Page { before, until, limit };
-            let expected = whole.signatures_for_address(&named, &page, on_fork).unwrap();
-            assert_eq!(
-                overlay.signatures_for_address(&named, &page, on_fork).unwrap(),
-                expected,
-                "{page:?}"
-            );
+            for order in [Order::NewestFirst, Order::OldestFirst] {
+                let window = Window {
+                    after,
+                    before,
+                    order,
+                    limit,
+                };
+                let expected = whole.history(&named, &window, on_fork).unwrap();
+                assert_eq!(
+                    overlay.history(&named, &window, on_fork).unwrap(),
+                    expected,
+                    "{window:?}"
+                );
+            }
         }
     }
+}
+
+const SCANNED_SLOTS: u32 = 600;
+
+fn is_on_fork(slot: Slot) -> bool {
+    slot.get() % 10 != 9
+}
+
+/// A ledger with two runs, recent tables, standalone blocks and other forks, and its transactions in order.
+static SCANNED: LazyLock<(Fixture, Vec<Located>)> = LazyLock::new(|| {
+    let fixture = Fixture::new();
+    let mut all = Vec::new();
+    for slot in 1..=SCANNED_SLOTS {
+        // A block of another fork has the transactions of the next one.
+        let first = 3 * (slot + u32::from(slot % 10 == 9));
+        let made = block(slot.into(), first..first + 1 + slot % 3);
+        if slot % 50 == 0 {
+            fixture.add_standalone(&made)
+        } else {
+            fixture.add(&made)
+        }
+
+        let slot = made.0.slot;
+        let located = (0..)
+            .zip(made.0.transactions)
+            .map(|(index, record)| Located { slot, index, record });
+        all.extend(located.filter(|found| is_on_fork(found.slot)));
+    }
+    assert_eq!(fixture.root_and_merge(SCANNED_SLOTS.into()), 2);
+    (fixture, all)
+});
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn a_window_of_a_history_is_what_a_scan_finds(
+        ends in [proptest::option::of((0..610_u64, 0..3_u32)), proptest::option::of((0..610_u64, 0..3_u32))],
+        is_oldest_first: bool,
+        limit in 0..400_usize,
+        named in prop_oneof![Just(EVERYONE), (0..9_u32).prop_map(address)],
+    ) {
+        let (fixture, all) = &*SCANNED;
+        let [after, before] = ends.map(|end| end.map(|(slot, index)| (Slot::new(slot), index)));
+        let order = if is_oldest_first { Order::OldestFirst } else { Order::NewestFirst };
+
+        let naming = all.iter().filter(|found| found.record.addresses().any(|each| *each == named));
+        let mut expected = Vec::from_iter(naming.map(|found| (found.slot, found.index)));
+        expected.retain(|place| Some(*place) > after && before.is_none_or(|before| *place < before));
+        if !is_oldest_first {
+            expected.reverse();
+        }
+        expected.truncate(limit);
+
+        let found = fixture.ledger.history(&named, &Window { after, before, order, limit }, &is_on_fork).unwrap();
+        prop_assert_eq!(Vec::from_iter(found.iter().map(AddressRecord::place)), expected);
+    }
+}
+
+#[test]
+fn a_history_from_the_oldest_on_misses_no_block_that_is_merged_meanwhile() {
+    let fixture = Fixture::new();
+    for slot in 1..=300 {
+        fixture.add(&block(slot.into(), slot..slot + 1));
+    }
+    let merges_once = |slot: Slot| {
+        if slot.get() == 5 {
+            assert_eq!(fixture.root_and_merge(300), 1);
+        }
+        true
+    };
+    let window = Window {
+        order: Order::OldestFirst,
+        limit: 1_000,
+        ..Window::default()
+    };
+    let found = fixture.ledger.history(&EVERYONE, &window, &merges_once).unwrap();
+    assert!(found.iter().map(|record| record.slot.get()).eq(1..=300));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(4))]
+
+    #[test]
+    fn signatures_in_memory_are_found_where_a_scan_finds_them(
+        capacity in prop_oneof![Just(40_usize), Just(600), Just(100_000)],
+        mut roots in proptest::collection::vec(1..u64::from(SCANNED_SLOTS), 0..30),
+    ) {
+        // The roots move through a copy of a ledger that is already merged, as a reader that is behind sees it.
+        let (original, all) = &*SCANNED;
+        let fixture = Fixture::new();
+        for space in Space::ALL {
+            for (key, row) in original.store.range(space, &[], &[0xff; 99], usize::MAX).unwrap() {
+                fixture.write(|batch| batch.put(space, key, row));
+            }
+        }
+        let mut rooted = RootedSignatures::with_capacity(capacity);
+        roots.sort_unstable();
+        for root in roots.into_iter().chain([SCANNED_SLOTS.into()]) {
+            fixture.write(|batch| set_root(batch, Slot::new(root), &[]));
+            rooted.update(&fixture.ledger).unwrap();
+            // A generation ends with a whole run, of up to 768 signatures here.
+            prop_assert!(rooted.memory_bytes() <= 2 * (capacity + 768) * 24);
+        }
+
+        let find = |signature, depth| rooted.find(&fixture.ledger, &signature, depth, &is_on_fork).unwrap();
+        for expected in all {
+            prop_assert_eq!(find(expected.record.signature(), Depth::All), Some(expected.clone()));
+        }
+        for expected in all.iter().rev().take(capacity / 2) {
+            prop_assert_eq!(find(expected.record.signature(), Depth::Recent), Some(expected.clone()));
+        }
+        prop_assert_eq!(find(signature(99_999), Depth::All), None);
+    }
+}
+
+#[test]
+fn an_upload_stores_its_buffer_whole_once_in_each_window_and_every_kept_block_reads_back() {
+    const CHUNK: usize = 100;
+    let fixture = Fixture::new();
+    let mut buffer = Account::new(1, 60_000, &address(1));
+    let mut blocks = Vec::new();
+    for slot in 1..=600 {
+        let before = vec![Some(buffer.clone().into())];
+        buffer.data[CHUNK * (slot - 1)..][..CHUNK].fill(1 + (slot % 255) as u8);
+        let writes = vec![AccountWrite {
+            address: address(2),
+            account: buffer.clone().into(),
+            writer: None,
+        }];
+
+        let mut made = block(slot as u64, 0..0);
+        let details = Arc::make_mut(&mut made.0.details);
+        details.writes = writes;
+        details.before = before;
+        fixture.add(&made);
+        blocks.push(made.0);
+    }
+    let stored: u64 = blocks
+        .iter()
+        .map(|block| fixture.ledger.block_bytes(block.slot).unwrap())
+        .sum();
+    assert!(stored < 600_000, "{stored} bytes, where whole copies take 18 MB");
+
+    fixture.commit(&fixture.ledger.purge(Slot::new(300), usize::MAX).unwrap());
+    for block in blocks[299..].iter().step_by(7) {
+        let (_, details) = fixture.ledger.whole_block(block.slot).unwrap().unwrap();
+        assert_eq!(details.writes, block.details.writes);
+    }
+
+    // A repair drops a damaged patch with its whole window, and a block that is replayed then is whole again.
+    let key = fixture
+        .store
+        .keys(Space::Slots, &keys::large_data(Slot::new(600), &[0; 32]), b"m", 1)
+        .unwrap();
+    assert!(
+        slots_of_row(Space::Slots, &key[0])
+            .into_iter()
+            .eq((512..768).map(Slot::new))
+    );
+    fixture.write(|batch| remove_row(batch, &fixture.ledger, Space::Slots, &key[0]).unwrap());
+    assert_eq!(fixture.ledger.whole_block(Slot::new(600)).unwrap(), None);
+    fixture.commit(&fixture.ledger.block_batch(&blocks[599]).unwrap());
+    assert!(fixture.ledger.whole_block(Slot::new(600)).unwrap().is_some());
+
+    fixture.commit(&fixture.ledger.purge(Slot::new(768), usize::MAX).unwrap());
+    assert_eq!(fixture.store.len(Space::Slots), 0);
 }

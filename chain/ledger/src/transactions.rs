@@ -3,6 +3,7 @@
 use crate::{
     Block, Ledger, LedgerError, Located,
     index::Indexes,
+    keys::Place,
     results::{TransactionReader, block_transactions},
     standalone::Standalone,
 };
@@ -36,7 +37,7 @@ impl Ledger {
             found.push(Located { slot, index, record });
             Ok(!is_enough(slot))
         };
-        Indexes { ledger: self }.visit_signature(signature, &mut check)?;
+        Indexes { ledger: self }.visit_signature(signature, Slot::ZERO..=Slot::new(u64::MAX), &mut check)?;
         for place in (Standalone { store: &*self.store }).places(signature)? {
             check(place)?;
         }
@@ -57,6 +58,36 @@ impl Ledger {
             .located(signature, on_fork)?
             .into_iter()
             .find(|found| on_fork(found.slot)))
+    }
+
+    /// A transaction, from the block of a known slot.
+    ///
+    /// # Errors
+    /// If the store fails or something does not decode.
+    pub fn transaction_in(&self, slot: Slot, signature: &Signature) -> Result<Option<Located>, LedgerError> {
+        let places = Indexes { ledger: self }.places_in(slot, signature)?;
+        if let Some(found) = self.transaction_among(&places, signature, &|_| true)? {
+            return Ok(Some(found));
+        }
+        let standalone = Standalone { store: &*self.store }.places(signature)?;
+        self.transaction_among(&standalone, signature, &|other| other == slot)
+    }
+
+    /// A transaction, from the first of these places that holds it and whose slot `on_fork` accepts.
+    pub(crate) fn transaction_among(
+        &self,
+        places: &[Place],
+        signature: &Signature,
+        on_fork: &dyn Fn(Slot) -> bool,
+    ) -> Result<Option<Located>, LedgerError> {
+        for &(slot, index) in places.iter().filter(|(slot, _)| on_fork(*slot)) {
+            if let Some(record) = self.transaction_at(slot, index)?
+                && record.signature() == *signature
+            {
+                return Ok(Some(Located { slot, index, record }));
+            }
+        }
+        Ok(None)
     }
 
     /// A transaction, from the rooted block that contains it, or else from the newest block that does.

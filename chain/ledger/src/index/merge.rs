@@ -5,16 +5,18 @@
 
 use super::{
     Index, Indexes, POSITION_BITS, bucket,
-    table::{self, Table},
+    table::{self, Posting, Table},
 };
 use crate::{
     LedgerError,
     error::{decode, encode},
+    history::Order,
     keys::{self, Family},
     sweep::Sweep,
 };
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use std::ops::RangeInclusive;
 use sundog_types::{
     Slot,
     store::{Batch, Space},
@@ -67,6 +69,58 @@ impl Indexes<'_> {
             batch.delete(Space::Slots, key);
         }
         Ok(batch)
+    }
+
+    /// Visits all postings of each table and run that overlaps these slots, newest first, each with its first slot.
+    /// Tables come first, so a block that is merged meanwhile is seen twice and never missed.
+    pub(super) fn visit_postings(
+        &self,
+        index: Index,
+        slots: RangeInclusive<Slot>,
+        visit: &mut dyn FnMut(Slot, &[Posting]) -> bool,
+    ) -> Result<(), LedgerError> {
+        let store = &*self.ledger.store;
+        let tables = [self.first_recent()?.max(*slots.start()), slots.end().next()];
+        let runs = [*slots.start(), Slot::new(u64::MAX)];
+
+        for (family, ends) in [(index.recent(), tables), (Family::Run, runs)] {
+            let [mut from, mut to] = ends.map(|slot| family.key(slot).to_vec());
+            loop {
+                let rows = Order::NewestFirst.read(store, Space::Slots, &mut from, &mut to, RUN_BLOCKS)?;
+                for (key, row) in &rows {
+                    let mut postings = Vec::new();
+                    let first = if family == Family::Run {
+                        self.read_run(index, row, &mut postings)?
+                    } else {
+                        Table::parse(row)?.append_to(&mut postings, 0)?;
+                        keys::slot_at_end(key, 9)?
+                    };
+                    if !visit(first, &postings) {
+                        return Ok(());
+                    }
+                }
+                if rows.len() < RUN_BLOCKS {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Appends the postings of a run, and returns its first slot.
+    fn read_run(&self, index: Index, row: &[u8], postings: &mut Vec<Posting>) -> Result<Slot, LedgerError> {
+        let run: Run = decode(row, "an index")?;
+        for bucket in &run.buckets[index as usize] {
+            // The run may be purged meanwhile.
+            if let Some(row) = self
+                .ledger
+                .store
+                .get(index.space(), &keys::bucket(*bucket, run.first))?
+            {
+                Table::parse(&row)?.append_to(postings, 0)?;
+            }
+        }
+        Ok(run.first)
     }
 
     /// The first and the last slot of the next run, if it is full.

@@ -7,28 +7,27 @@
 //!
 //! An index only gives hints: readers check the transaction that they find.
 
+mod lookup;
 mod merge;
+pub(crate) mod rooted_signatures;
 mod table;
 
 use crate::{
     Ledger, LedgerError,
     keys::{self, Family, Place},
 };
-use std::ops::RangeInclusive;
 use sundog_types::{
     Pubkey, Signature, Slot,
     executed::ExecutedTransaction,
     kernel::sha256::Kernel,
     store::{Batch, Space},
 };
-use table::{Posting, Table};
+use table::Posting;
 
 /// A place in a table is the slot's distance from the row's first slot, followed by this many bits of position.
 const POSITION_BITS: u32 = crate::TRANSACTIONS_PER_BLOCK_MAX.ilog2();
 /// The leading bits of a fingerprint that name its bucket. More buckets mean more rows to write, and less to read.
 const BUCKET_BITS: u32 = 10;
-/// Rows read at once.
-const PAGE_ROWS: usize = 32;
 
 /// Takes a place, and says whether to go on.
 pub(crate) type Visit<'a> = dyn FnMut(Place) -> Result<bool, LedgerError> + 'a;
@@ -61,6 +60,12 @@ impl Index {
 
 const fn bucket(fingerprint: u64) -> u16 {
     (fingerprint >> (u64::BITS - BUCKET_BITS)) as u16
+}
+
+/// The place of a posting in a row whose first slot is `first`.
+fn place_of(first: Slot, posting: Posting) -> Place {
+    let slot = first.saturating_add(posting.place() >> POSITION_BITS);
+    (slot, (posting.place() % (1 << POSITION_BITS)) as u32)
 }
 
 /// Eight bytes of the scalar, because a signer can repeat the other half at will.
@@ -135,37 +140,6 @@ pub(crate) struct Indexes<'a> {
 }
 
 impl Indexes<'_> {
-    /// Visits the places that may hold a signature, newest first.
-    pub(crate) fn visit_signature(&self, signature: &Signature, visit: &mut Visit<'_>) -> Result<(), LedgerError> {
-        let slots = Slot::ZERO..=Slot::new(u64::MAX);
-        Lookup {
-            indexes: *self,
-            fingerprint: signature_fingerprint(signature),
-            slots,
-            last: None,
-            visit,
-        }
-        .run(Index::Signatures)
-    }
-
-    /// Visits the places in these slots that may name an address, newest first.
-    pub(crate) fn visit_address(
-        &self,
-        address: &Pubkey,
-        slots: RangeInclusive<Slot>,
-        visit: &mut Visit<'_>,
-    ) -> Result<(), LedgerError> {
-        let fingerprint = address_fingerprints(&[address.as_ref()])[0];
-        Lookup {
-            indexes: *self,
-            fingerprint,
-            slots,
-            last: None,
-            visit,
-        }
-        .run(Index::Addresses)
-    }
-
     /// The lowest slot that can have a table of its own. Starting there spares a scan over removed rows.
     fn first_recent(&self) -> Result<Slot, LedgerError> {
         // Unlike a point read, a range never sees a batch before the ranges that follow it do.
@@ -177,63 +151,5 @@ impl Indexes<'_> {
             .first()
             .map_or(Ok(0), |(_, mark)| keys::number(mark, "an index mark"))?;
         Ok(Slot::new(merged).max(self.ledger.purged_below()))
-    }
-}
-
-/// One search through an index.
-struct Lookup<'a, 'b> {
-    indexes: Indexes<'a>,
-    fingerprint: u64,
-    slots: RangeInclusive<Slot>,
-    /// The place that was visited last.
-    last: Option<Place>,
-    visit: &'a mut Visit<'b>,
-}
-
-impl Lookup<'_, '_> {
-    /// Recent tables come first, so a block that is merged meanwhile is seen twice and never missed.
-    fn run(mut self, index: Index) -> Result<(), LedgerError> {
-        let (first, end) = (self.indexes.first_recent()?, self.slots.end().saturating_add(1));
-        if self.search(Space::Slots, &index.recent().key(first), &index.recent().key(end))? {
-            let bucket = bucket(self.fingerprint);
-            self.search(
-                index.space(),
-                &keys::bucket(bucket, Slot::ZERO),
-                &keys::bucket(bucket, end),
-            )?;
-        }
-        Ok(())
-    }
-
-    /// Searches the rows in a range from the last to the first. Returns whether the lookup goes on.
-    fn search(&mut self, space: Space, from: &[u8], to: &[u8]) -> Result<bool, LedgerError> {
-        let mut to = to.to_vec();
-        loop {
-            let rows = self.indexes.ledger.store.range_back(space, from, &to, PAGE_ROWS)?;
-            // Rows of standalone transactions share the space, and have longer keys.
-            for (key, row) in rows.iter().filter(|(key, _)| key.len() == from.len()) {
-                if !self.search_row(keys::slot_at_end(key, key.len())?, row)? {
-                    return Ok(false);
-                }
-            }
-            match rows.last() {
-                Some((lowest, _)) if rows.len() == PAGE_ROWS => to = lowest.to_vec(),
-                _ => return Ok(true),
-            }
-        }
-    }
-
-    fn search_row(&mut self, first: Slot, row: &[u8]) -> Result<bool, LedgerError> {
-        for posting in Table::parse(row)?.find(self.fingerprint)?.into_iter().rev() {
-            let slot = first.saturating_add(posting.place() >> POSITION_BITS);
-            let place = (slot, (posting.place() % (1 << POSITION_BITS)) as u32);
-            if self.slots.contains(&slot) && self.last.is_none_or(|last| place < last) {
-                self.last = Some(place);
-                if !(self.visit)(place)? {
-                    return Ok(false);
-                }
-            }
-        }
-        Ok(first > *self.slots.start())
     }
 }

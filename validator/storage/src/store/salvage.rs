@@ -11,7 +11,7 @@ use std::{
     path::{Path, PathBuf},
     sync::Arc,
 };
-use sundog_ledger::{Ledger, slot_of_row};
+use sundog_ledger::{Ledger, remove_row, slots_of_row};
 use sundog_types::{
     Slot,
     compact::CompactCollect,
@@ -49,7 +49,7 @@ impl Salvage {
         self.store
             .damaged
             .iter()
-            .filter_map(|(space, key)| slot_of_row(*space, key))
+            .flat_map(|(space, key)| slots_of_row(*space, key))
             .collect_set()
     }
 
@@ -71,9 +71,13 @@ impl Salvage {
         // Replay restores everything about an unrooted block except its shreds.
         let (mut batch, mut lost) = (Batch::default(), BTreeSet::new());
         for (space, key) in &self.store.damaged {
-            batch.delete(*space, key.clone());
+            remove_row(&mut batch, &ledger, *space, key)?;
             if matches!(space, Space::DataShreds | Space::FecSets) {
-                lost.extend(slot_of_row(*space, key).filter(|slot| Some(*slot) > through));
+                lost.extend(
+                    slots_of_row(*space, key)
+                        .into_iter()
+                        .filter(|slot| Some(*slot) > through),
+                );
             }
         }
         for slot in &lost {

@@ -16,7 +16,11 @@ use sundog_runtime::{
     Bank, Rules,
     bank::{bundle, missing_syscalls, retained},
 };
-use sundog_types::{Epoch, Hash, Pubkey, Slot, stakes::EpochStakes};
+use sundog_types::{
+    Epoch, Hash, Pubkey, Slot,
+    search::{Measure, Rank, Search},
+    stakes::EpochStakes,
+};
 
 /// A frozen bank, with the slot numbers to report for it.
 pub struct BankFacts {
@@ -85,8 +89,12 @@ impl BankView for BankFacts {
         self.bank.visit(visit);
     }
 
-    fn accounts_of(&self, owner: &Pubkey, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.bank.visit_owned(owner, visit);
+    fn search(&self, search: &Search, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
+        self.bank.search(search, visit);
+    }
+
+    fn largest(&self, measure: Measure, count: usize, is_wanted: &dyn Fn(&AccountSharedData) -> bool) -> Vec<Rank> {
+        self.bank.largest(measure, count, is_wanted)
     }
 
     fn latest_blockhash(&self) -> LatestBlockhash {

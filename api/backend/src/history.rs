@@ -7,11 +7,15 @@ use crate::{
     view::{bank_at, fork_at, winning_level},
 };
 use arc_swap::ArcSwapOption;
-use std::{ops::RangeInclusive, sync::Arc};
-use sundog_ledger::{AddressRecord, Block, Ledger, Located, Overlay, Page};
+use std::{
+    ops::RangeInclusive,
+    sync::{Arc, RwLock},
+};
+use sundog_ledger::{AddressRecord, Block, Depth, Ledger, Located, Overlay, RootedSignatures, Window};
 use sundog_node::View;
-use sundog_rpc::chain::{AddressWindow, SignatureStatus};
+use sundog_rpc::chain::SignatureStatus;
 use sundog_rpc::{Commitment, History, rewards};
+use sundog_runtime::{STATUS_BLOCKS_MAX, Status};
 use sundog_storage::{
     queued::Queued,
     rooted::{Rooted, readable},
@@ -26,9 +30,28 @@ pub struct LedgerHistory {
     pub rooted: Rooted,
     /// The blocks that the storage thread has yet to write.
     pub queued: Arc<Queued>,
+    signatures: RwLock<Signatures>,
+}
+
+/// The newest rooted signatures.
+#[derive(Default)]
+struct Signatures {
+    rooted: RootedSignatures,
+    /// The finalized slot when they were last brought up to date.
+    finalized: Option<Slot>,
 }
 
 impl LedgerHistory {
+    pub fn new(ledger: Ledger, view: Arc<ArcSwapOption<View>>, queued: Arc<Queued>) -> Self {
+        Self {
+            ledger,
+            view,
+            rooted: Rooted::default(),
+            queued,
+            signatures: RwLock::default(),
+        }
+    }
+
     /// Waits until every block that the node has announced is written, and returns the ledger.
     pub fn written(&self) -> &Ledger {
         self.queued.wait();
@@ -51,17 +74,13 @@ impl LedgerHistory {
     /// Looks a transaction up in the banks' status caches, and then in the ledger if `search` or the
     /// `always_searches_history` policy is set.
     pub(crate) fn signature_status(&self, view: &View, signature: &Signature, search: bool) -> Option<SignatureStatus> {
-        // Each bank knows only its own fork, so ask them all, starting with the most certain.
-        let levels = [Commitment::Finalized, Commitment::Confirmed, Commitment::Processed];
-        let cached = levels
-            .into_iter()
-            .find_map(|level| Some((bank_at(view, level).signature_status(signature)?, level)));
-
-        let (slot, status, commitment) = match cached {
-            Some(((slot, status), commitment)) => (Slot::new(slot), status, commitment),
+        let (slot, status, commitment) = match cached_status(view, signature) {
+            Some(cached) => cached,
             None if search || Policies::of(&view.processed).always_searches_history => {
-                let found = self.transaction(signature)?;
-                (found.slot, found.record.meta.status, self.commitment(found.slot)?)
+                let depth = if search { Depth::All } else { Depth::Recent };
+                let found = self.uncached_transaction(view, signature, depth)?;
+                let commitment = self.commitment_of_listed(view, found.slot)?;
+                (found.slot, found.record.meta.status, commitment)
             }
             None => return None,
         };
@@ -75,6 +94,69 @@ impl LedgerHistory {
             commitment,
             confirmations,
         })
+    }
+
+    /// A transaction that no bank's status cache has. Those cover more than the blocks above the stored root, unless the
+    /// cluster has long failed to root any.
+    fn uncached_transaction(&self, view: &View, signature: &Signature, depth: Depth) -> Option<Located> {
+        let is_cached = view.fork.len().max(view.confirmed_fork.len()) <= STATUS_BLOCKS_MAX;
+        if is_cached
+            && self.update_signatures(view)
+            && let Ok(signatures) = self.signatures.read()
+        {
+            let on_fork = |slot| self.commitment_in(view, slot).is_some();
+            return readable(signatures.rooted.find(&self.ledger, signature, depth, &on_fork))?;
+        }
+        self.stored_transaction(view, signature)
+    }
+
+    /// Returns whether they are up to date. The first update takes a while, which other callers do not wait for.
+    fn update_signatures(&self, view: &View) -> bool {
+        let finalized = Some(view.finalized.slot());
+        match self.signatures.try_read() {
+            Ok(signatures) if signatures.finalized >= finalized => return true,
+            Ok(signatures) => drop(signatures),
+            Err(_) => return false,
+        }
+
+        let Ok(mut signatures) = self.signatures.write() else {
+            return false;
+        };
+        let is_updated = readable(signatures.rooted.update(&self.ledger)).is_some();
+        if is_updated {
+            signatures.finalized = signatures.finalized.max(finalized);
+        }
+        is_updated
+    }
+
+    /// Searches the ledger's whole index.
+    fn stored_transaction(&self, view: &View, signature: &Signature) -> Option<Located> {
+        let ledger = self.blocks();
+        let find =
+            |level| readable(ledger.transaction_on(signature, &|slot| self.commitment_in(view, slot) >= Some(level)))?;
+
+        // Both forks may hold the transaction, and then the confirmed copy counts.
+        let confirmed = if view.builds_on_confirmed() {
+            None
+        } else {
+            find(Commitment::Confirmed)
+        };
+        confirmed.or_else(|| find(Commitment::Processed))
+    }
+
+    /// The memory of the signatures that it has copied.
+    pub fn memory_bytes(&self) -> usize {
+        self.signatures
+            .try_read()
+            .map_or(0, |signatures| signatures.rooted.memory_bytes())
+    }
+
+    /// Like [`Self::commitment_in`] for a slot that is known to be on one of the view's forks, which spares a read.
+    fn commitment_of_listed(&self, view: &View, slot: Slot) -> Option<Commitment> {
+        if slot <= view.finalized.slot() {
+            return Some(Commitment::Finalized);
+        }
+        self.commitment_in(view, slot)
     }
 
     fn commitment_in(&self, view: &View, slot: Slot) -> Option<Commitment> {
@@ -102,6 +184,20 @@ impl LedgerHistory {
         found.truncate(limit);
         found
     }
+}
+
+/// The slot, outcome and commitment of a transaction in the banks' status caches.
+fn cached_status(view: &View, signature: &Signature) -> Option<(Slot, Status, Commitment)> {
+    // Each bank knows only its own fork, so ask them all, starting with the most certain.
+    let mut asked = None;
+    for level in [Commitment::Finalized, Commitment::Confirmed, Commitment::Processed] {
+        let bank = bank_at(view, level);
+        let is_new = asked.replace(bank).is_none_or(|asked| !Arc::ptr_eq(asked, bank));
+        if is_new && let Some((slot, status)) = bank.signature_status(signature) {
+            return Some((Slot::new(slot), status, level));
+        }
+    }
+    None
 }
 
 impl History for LedgerHistory {
@@ -148,30 +244,18 @@ impl History for LedgerHistory {
 
     fn transaction(&self, signature: &Signature) -> Option<Located> {
         let view = self.view.load_full()?;
-        let ledger = self.blocks();
-        let find =
-            |level| readable(ledger.transaction_on(signature, &|slot| self.commitment_in(&view, slot) >= Some(level)))?;
-
-        // Both forks may hold the transaction, and then the confirmed copy counts.
-        let confirmed = if view.builds_on_confirmed() {
-            None
-        } else {
-            find(Commitment::Confirmed)
-        };
-        confirmed.or_else(|| find(Commitment::Processed))
+        match cached_status(&view, signature) {
+            Some((slot, ..)) => readable(self.blocks().transaction_in(slot, signature))?,
+            None => self.uncached_transaction(&view, signature, Depth::All),
+        }
     }
 
-    fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
+    fn signatures_of(&self, address: &Pubkey, window: &Window, at_least: Commitment) -> Vec<AddressRecord> {
         let Some(view) = self.view.load_full() else {
             return Vec::new();
         };
-        let page = Page {
-            before: window.before,
-            until: window.until,
-            limit: window.limit,
-        };
-        let wanted = |slot: Slot| self.commitment_in(&view, slot) >= Some(window.at_least);
-        readable(self.blocks().signatures_for_address(address, &page, &wanted)).unwrap_or_default()
+        let wanted = |slot: Slot| self.commitment_in(&view, slot) >= Some(at_least);
+        readable(self.blocks().history(address, window, &wanted)).unwrap_or_default()
     }
 }
 
@@ -192,12 +276,12 @@ mod tests {
     }
 
     fn history(world: &World, view: &Arc<View>) -> LedgerHistory {
-        LedgerHistory {
-            ledger: Ledger::new(Arc::<MemoryStore>::clone(&world.hosts[NODE].store)),
-            view: Arc::new(ArcSwapOption::new(Some(Arc::clone(view)))),
-            rooted: Rooted::default(),
-            queued: Arc::default(),
-        }
+        let ledger = Ledger::new(Arc::<MemoryStore>::clone(&world.hosts[NODE].store));
+        LedgerHistory::new(
+            ledger,
+            Arc::new(ArcSwapOption::new(Some(Arc::clone(view)))),
+            Arc::default(),
+        )
     }
 
     fn confirm(world: &mut World, slot: u64) {
@@ -257,13 +341,11 @@ mod tests {
             history.transaction(&signature).map(|found| found.slot.get()),
             Some(landed)
         );
-        let window = AddressWindow {
-            before: None,
-            until: None,
-            at_least: Commitment::Confirmed,
+        let window = Window {
             limit: 9,
+            ..Window::default()
         };
-        let records = history.signatures_of(&recipient, &window);
+        let records = history.signatures_of(&recipient, &window, Commitment::Confirmed);
         assert_eq!(Vec::from_iter(records.iter().map(|record| record.slot.get())), [landed]);
     }
 

@@ -1,7 +1,7 @@
 //! What the RPC needs from the node: a few facts, three banks, a history, and two actions.
 
 use crate::commitment::Commitment;
-use solana_account::{AccountSharedData, ReadableAccount as _};
+use solana_account::AccountSharedData;
 use solana_message::{
     VersionedMessage,
     v0::{LoadedAddresses, MessageAddressTableLookup},
@@ -16,10 +16,11 @@ use sundog_types::{
     peer::Peer,
     peer_list::PeerList,
     schedule::Leaders,
+    search::{Measure, Rank, Search},
     stakes::EpochStakes,
 };
 
-pub use crate::history::{AddressWindow, History};
+pub use crate::history::History;
 pub use crate::submission::{AirdropRefusal, Submission, SubmitRefusal};
 use sundog_cheats::Timeline;
 use sundog_types::health::{Health, Readiness};
@@ -358,7 +359,17 @@ pub trait BankView: Send + Sync {
     fn accounts(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool);
     /// Calls `visit` with every account that `owner` owns, until it returns `false`.
     fn accounts_of(&self, owner: &Pubkey, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.accounts(&mut |key, account| account.owner() != owner || visit(key, account));
+        self.search(&Search::all_of(*owner), visit);
+    }
+    /// Calls `visit` with every account that a search finds, until it returns `false`.
+    fn search(&self, search: &Search, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
+        self.accounts(&mut |key, account| !search.finds(account) || visit(key, account));
+    }
+    /// The `count` largest accounts among those that `is_wanted`, the largest first.
+    fn largest(&self, measure: Measure, count: usize, is_wanted: &dyn Fn(&AccountSharedData) -> bool) -> Vec<Rank> {
+        let mut largest = Vec::new();
+        self.accounts(&mut measure.collector(&mut largest, count, is_wanted));
+        largest
     }
     /// The newest blockhash.
     fn latest_blockhash(&self) -> LatestBlockhash;

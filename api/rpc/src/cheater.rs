@@ -89,6 +89,12 @@ pub trait Landing: Send + Sync {
     /// If the transaction is a vote, or consensus depends on such a signer.
     fn impersonate(&self, transaction: &mut VersionedTransaction) -> Result<(), CheatError>;
 
+    /// The signature by which the chain knows a client's transaction. It differs if that was impersonated.
+    fn resolve(&self, signature: &Signature) -> Signature;
+
+    /// Counts the signatures that impersonation has replaced, so that a caller notices when [`Self::resolve`] changes.
+    fn replacements(&self) -> u64;
+
     /// The time of this machine, in seconds since the Unix epoch.
     fn wall_clock(&self) -> i64;
 }

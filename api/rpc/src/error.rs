@@ -34,7 +34,7 @@ pub(crate) const BLOCK_CLEANED_UP: i64 = -32_001;
 /// A transaction would fail.
 pub const PREFLIGHT_FAILURE: i64 = -32_002;
 /// The block is not there yet.
-pub(crate) const BLOCK_NOT_AVAILABLE: i64 = -32_004;
+pub const BLOCK_NOT_AVAILABLE: i64 = -32_004;
 /// The node does not keep up.
 pub const NODE_UNHEALTHY: i64 = -32_005;
 /// The slot has no block.

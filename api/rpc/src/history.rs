@@ -2,7 +2,7 @@
 
 use crate::commitment::Commitment;
 use std::ops::RangeInclusive;
-use sundog_ledger::{AddressRecord, Block, Located};
+use sundog_ledger::{AddressRecord, Block, Located, Window};
 use sundog_types::{Pubkey, Signature, Slot};
 
 /// The stored blocks, both rooted ones and those above the root.
@@ -24,19 +24,6 @@ pub trait History: Send + Sync {
     fn first_available(&self) -> Slot;
     /// A transaction with its slot and position, by its first signature.
     fn transaction(&self, signature: &Signature) -> Option<Located>;
-    /// Transactions that name `address`, newest first.
-    fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord>;
-}
-
-/// Which part of an address's history to return.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AddressWindow {
-    /// Only transactions older than this one.
-    pub before: Option<Signature>,
-    /// Only transactions newer than this one.
-    pub until: Option<Signature>,
-    /// Only blocks with at least this commitment.
-    pub at_least: Commitment,
-    /// The most transactions to return.
-    pub limit: usize,
+    /// The transactions in a window that name `address`, from blocks with at least this commitment.
+    fn signatures_of(&self, address: &Pubkey, window: &Window, at_least: Commitment) -> Vec<AddressRecord>;
 }

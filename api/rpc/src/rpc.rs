@@ -8,7 +8,7 @@ use crate::{
     fork,
     methods::{
         self, METHODS, Method,
-        cheats::switches::Switches,
+        cheats::{self, export::Export, switches::Switches},
         providers::{jito, out_of_scope},
     },
     params::Params,
@@ -19,18 +19,22 @@ use crate::{
 };
 use serde_json::Value;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     sync::{
         Arc, Weak,
         atomic::{AtomicU64, Ordering},
     },
     vec,
 };
+use sundog_cheats::Cheat;
 use sundog_types::compact::CompactCollect;
 
 /// The memory that a parsed body takes, as a multiple of its length: a one-digit number and a comma become a value of
 /// 32 bytes.
 const TIMES_WHEN_PARSED: usize = 20;
+/// The bytes of a large body that are not hex digits: enough for a batch of several thousand cheatcodes.
+const STRUCTURE_BYTES_MAX: usize = 1 << 20;
+const FOREIGN_CHEAT: &str = "Cheatcodes are refused from a foreign Origin; serve the page from localhost";
 
 /// What to send back for a body.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +74,8 @@ pub struct Work {
     bundle_ids: Vec<String>,
     /// Holds the parameters of its only call, after [`Rpc::share_preflight`].
     queued_send: Option<Arc<QueuedSend>>,
+    /// The results of its next calls, which are writes that have landed together.
+    landed: VecDeque<Result<Value, RpcError>>,
 }
 
 impl Work {
@@ -93,6 +99,9 @@ impl Work {
         let Some(call @ Call::Method { method, params, .. }) = self.calls.as_slice().first() else {
             return false;
         };
+        if !self.landed.is_empty() {
+            return false;
+        }
         if method == "requestAirdrop" && chain.has_remote_faucet() {
             return true;
         }
@@ -211,17 +220,21 @@ impl Rpc {
             body: Text::default(),
         };
         let is_large = body.len() > BODY_BYTES_MAX;
-        // A large body must be one within the usual limit, apart from its hex digits, or else register an IDL.
-        let is_idl = is_large && request::may_hold_idl(body);
-        let is_hex = || body.iter().filter(|byte| !byte.is_ascii_hexdigit()).count() <= BODY_BYTES_MAX;
-        if is_large && !(caller.may_send_large && body.len() <= CHEAT_BODY_BYTES_MAX && (is_idl || is_hex())) {
+        if is_large && !(caller.may_send_large && body.len() <= CHEAT_BODY_BYTES_MAX) {
             return Err(too_large());
         }
-        let parsed = purse.take(if is_large && !is_idl {
-            2 * TIMES_WHEN_PARSED * BODY_BYTES_MAX + body.len()
+
+        // Hex digits stay in strings, so only the other bytes of a large body grow when they are parsed.
+        let parsed_bytes = if is_large && !request::may_hold_idl(body) {
+            let structure = body.iter().filter(|byte| !byte.is_ascii_hexdigit()).count();
+            if structure > STRUCTURE_BYTES_MAX {
+                return Err(too_large());
+            }
+            2 * TIMES_WHEN_PARSED * structure + body.len()
         } else {
             TIMES_WHEN_PARSED * body.len()
-        });
+        };
+        let parsed = purse.take(parsed_bytes);
         let calls = if parsed.is_some() {
             request::parse_any_length(body)
         } else {
@@ -245,9 +258,7 @@ impl Rpc {
             .filter(|call| is_foreign && (call.is_cheat() || call.impersonates()))
         {
             let Call::Method { id, .. } = call else { continue };
-            let error = RpcError::invalid_request(
-                "Cheatcodes are refused from a foreign Origin; serve the page from localhost",
-            );
+            let error = RpcError::invalid_request(FOREIGN_CHEAT);
             *call = Call::Invalid { id: id.take(), error };
         }
         let text = Writer::new(purse, wanted);
@@ -262,6 +273,7 @@ impl Rpc {
             is_bundle_only: false,
             bundle_ids: Vec::new(),
             queued_send: None,
+            landed: VecDeque::new(),
         })
     }
 
@@ -281,6 +293,15 @@ impl Rpc {
 
     /// Answers the next call. Returns `false` once there is none, or nobody waits any more.
     pub fn step(&self, chain: &dyn Chain, work: &mut Work) -> bool {
+        if work.landed.is_empty() && work.calls.len() > 1 && work.text.is_wanted() {
+            let writes = work
+                .calls
+                .as_slice()
+                .iter()
+                .map_while(|call| self.cheats_of(chain, call));
+            work.landed = cheats::batch::land(chain, &Vec::from_iter(writes)).into();
+        }
+
         let Some(call) = work.calls.next().filter(|_| work.text.is_wanted()) else {
             if std::mem::take(&mut work.batch) && !work.text.is_empty() {
                 work.text.must("]");
@@ -290,6 +311,36 @@ impl Rpc {
         };
         self.answer(chain, call, work);
         true
+    }
+
+    /// What a call writes, if it can land together with its neighbors. One that fails is left to run in its turn, after
+    /// the writes before it, and to report its error then.
+    fn cheats_of(&self, chain: &dyn Chain, call: &Call) -> Option<Vec<Cheat>> {
+        let Call::Method { method, params, .. } = call else {
+            return None;
+        };
+        let Method::Writing(cheats_of) = METHODS[methods::find(method)?].1 else {
+            return None;
+        };
+        self.switches.check(method).ok()?;
+        if !cheats::batch::may_join(chain, method, params.as_ref()) {
+            return None;
+        }
+        cheats_of(chain, Params::new(params.clone()).ok()?).ok()
+    }
+
+    /// Prepares the response to a GET of [`SNAPSHOT_PATH`](crate::SNAPSHOT_PATH).
+    ///
+    /// # Errors
+    /// Wherever `surfnet_exportSnapshot` would be refused.
+    pub fn export(&self, chain: &dyn Chain, origin: Origin, query: &str) -> Result<Export, RpcError> {
+        const METHOD: &str = "surfnet_exportSnapshot";
+        if origin != Origin::Local {
+            return Err(RpcError::invalid_request(FOREIGN_CHEAT));
+        }
+        self.count_call(METHOD)?;
+        self.switches.check(METHOD)?;
+        Export::of_query(chain, query)
     }
 
     fn answer(&self, chain: &dyn Chain, call: Call, work: &mut Work) {
@@ -305,6 +356,7 @@ impl Rpc {
             Call::Notification => return,
             Call::Invalid { id, error } => (id, Err(error)),
             Call::Method { id, method, mut params } => {
+                let landed = work.landed.pop_front();
                 if work.origin == Origin::Local {
                     methods::apply_default_signing(chain, &method, &mut params);
                 }
@@ -314,7 +366,10 @@ impl Rpc {
                 let written = prepared.and_then(|()| Params::new(params)).and_then(|params| {
                     text.raw(between)?;
                     text.raw(r#"{"jsonrpc":"2.0","result":"#)?;
-                    if work.is_bundle_only && method == "sendTransaction" {
+                    if let Some(result) = landed {
+                        self.count_call(&method)?;
+                        text.json(&result?)?;
+                    } else if work.is_bundle_only && method == "sendTransaction" {
                         self.count_call(&method)?;
                         let receipt = jito::send::send_as_bundle(chain, params)?;
                         text.json(&receipt.signatures[0].to_string())?;
@@ -381,6 +436,7 @@ impl Rpc {
             Method::Long(run) => run(chain, params, text),
             Method::Profiling(run) => run(chain, &self.profiles, params, text),
             Method::Switching(run) => text.json(&run(chain, &self.switches, params)?),
+            Method::Writing(cheats_of) => text.json(&cheats::apply(chain, cheats_of(chain, params)?)?),
         }
     }
 

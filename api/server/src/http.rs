@@ -3,7 +3,7 @@
 use crate::{
     calls::Calls,
     cheat_calls::{self, LARGE_BODIES_MAX, WAITING_MAX},
-    http_server,
+    export, http_server,
     limited_listener::LimitedListener,
     served::{Found, Served},
     turns::{Client, Clients, TURN},
@@ -26,7 +26,8 @@ use std::{
 };
 use sundog_os::cores::Cores;
 use sundog_rpc::{
-    Budget, Caller, Chain, Origin, Reply, Rpc, Text, Work, chain::Delay, request::CHEAT_BODY_BYTES_MAX, rest,
+    Budget, Caller, Chain, Origin, Reply, Rpc, SNAPSHOT_PATH, Text, Work, chain::Delay, request::CHEAT_BODY_BYTES_MAX,
+    rest,
 };
 use tokio::sync::{Semaphore, watch};
 
@@ -124,6 +125,7 @@ async fn handle_request(
 ) -> Response {
     let mut response = match *request.method() {
         Method::POST => handle_post(&shared, &client, request).await,
+        Method::GET if request.uri().path() == SNAPSHOT_PATH => handle_export(&shared, &request),
         Method::GET | Method::HEAD => handle_get(&shared, &client, request.into_parts().0.uri).await,
         Method::OPTIONS => preflight(request.headers()),
         _ => (
@@ -330,6 +332,18 @@ impl Stage {
 fn streamed(mut text: Text) -> Body {
     let pieces = std::iter::from_fn(move || text.next_piece()).map(Ok::<_, Infallible>);
     Body::from_stream(futures_util::stream::iter(pieces))
+}
+
+fn handle_export(shared: &Shared, request: &Request) -> Response {
+    let origin = cheat_calls::origin(request.headers());
+    let query = request.uri().query().unwrap_or_default();
+    match shared.rpc.export(&*shared.chain, origin, query) {
+        Ok(accounts) => {
+            let body = export::body(accounts, Arc::clone(&shared.chain), Arc::clone(&shared.waiting_threads));
+            ([(header::CONTENT_TYPE, "application/json; charset=utf-8")], body).into_response()
+        }
+        Err(refusal) => (StatusCode::FORBIDDEN, refusal.message).into_response(),
+    }
 }
 
 /// Serves a genesis or snapshot file, or else a REST endpoint.

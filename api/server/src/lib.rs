@@ -27,6 +27,7 @@ mod calls;
 mod cheat_calls;
 pub mod connection_limit;
 pub mod dashboard;
+mod export;
 pub mod fork;
 pub mod geyser;
 pub mod grpc;

@@ -68,7 +68,7 @@ pub use bank::{Bank, Executed, MarkerError, RestoreError, Simulation, VoteAccoun
 pub use genesis::GenesisConfig;
 pub use inflation::InflationRate;
 pub use rules::Rules;
-pub use status_cache::Status;
+pub use status_cache::{STATUS_BLOCKS_MAX, Status};
 #[doc(inline)]
 pub use svm::Quote;
 pub use transaction::{verify_messages, verify_signatures};

@@ -16,7 +16,7 @@ use sundog_types::{Hash, Signature, compact::CompactSort};
 
 /// The most blocks remembered: twice the lifetime of a blockhash. A durable nonce cannot be used again anyway once it
 /// has advanced.
-pub(crate) const STATUS_BLOCKS_MAX: usize = 300;
+pub const STATUS_BLOCKS_MAX: usize = 300;
 
 /// About what a transaction takes in the two maps of its block and in the runs.
 const TRANSACTION_BYTES: usize = 180;

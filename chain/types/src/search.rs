@@ -108,7 +108,11 @@ impl Measure {
         if account.lamports() == 0 {
             return [None; 2];
         }
-        let token = if is_token_program(account.owner()) { account.data() } else { &[] };
+        let token = if is_token_program(account.owner()) {
+            account.data()
+        } else {
+            &[]
+        };
         let amount = token.get(AMOUNT_OFFSET..).and_then(<[u8]>::first_chunk);
         let held = first_address(token).zip(amount);
         [
@@ -120,8 +124,28 @@ impl Measure {
     /// The rank of an account, if this measure applies to it.
     #[must_use]
     pub fn rank(self, address: &Pubkey, account: &AccountSharedData) -> Option<Rank> {
-        let (_, amount) = Self::all_of(account).into_iter().flatten().find(|(of, _)| *of == self)?;
+        let (_, amount) = Self::all_of(account)
+            .into_iter()
+            .flatten()
+            .find(|(of, _)| *of == self)?;
         Some(Rank::new(amount, *address))
+    }
+
+    /// A visitor of accounts that keeps the `count` largest that `is_wanted`, the largest first.
+    pub fn collector<'a>(
+        self,
+        largest: &'a mut Vec<Rank>,
+        count: usize,
+        is_wanted: &'a dyn Fn(&AccountSharedData) -> bool,
+    ) -> impl FnMut(&Pubkey, &AccountSharedData) -> bool + 'a {
+        move |address, account| {
+            if let Some(rank) = self.rank(address, account)
+                && is_wanted(account)
+            {
+                rank.insert_into(largest, count);
+            }
+            true
+        }
     }
 }
 

@@ -445,3 +445,119 @@ fn a_cheat_that_the_faucet_cannot_pay_for_fails() {
     let refused = app.attempt("surfnet_setAccount", json!([address(2), {"lamports": SOL}]));
     assert!(refused.is_err_and(|why| why.contains("The faucet pays for cheats, and has 0 lamports")));
 }
+
+#[test]
+fn a_batch_of_cheats_lands_together_and_each_call_fails_on_its_own() {
+    const CALLS: u16 = 1_000;
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--validators", "1"]);
+    let app = App::of(&localnet, 0);
+    let wallet = |number: u16| {
+        Pubkey::try_from(number.to_le_bytes().repeat(16))
+            .expect("32 bytes")
+            .to_string()
+    };
+    let cheat_transactions = || {
+        let history = app.call("getSignaturesForAddress", json!([sundog_cheats::PROGRAM.to_string()]));
+        history.as_array().expect("a list").len()
+    };
+
+    // The body is far beyond the limit of other methods.
+    let mut calls = Vec::from_iter((1..=CALLS).map(|number| json!([wallet(number), {"lamports": SOL}])));
+    assert_eq!(
+        app.0.call_each("surfnet_setAccount", &calls).unwrap(),
+        [true; CALLS as usize]
+    );
+    assert!(cheat_transactions() < 10);
+    assert_eq!(app.balance(&wallet(CALLS)), SOL);
+
+    calls = vec![
+        json!([wallet(1), {"lamports": 2 * SOL}]),
+        json!([faucet(&localnet).pubkey().to_string(), {"lamports": 1}]),
+        json!([wallet(2), {"lamports": 3 * SOL}]),
+        json!(["no address", {}]),
+        json!([wallet(2), {"lamports": 4 * SOL}]),
+    ];
+    let succeeded = app.0.call_each("surfnet_setAccount", &calls).unwrap();
+    assert_eq!(succeeded, [true, false, true, false, true]);
+    assert_eq!([1, 2].map(|number| app.balance(&wallet(number))), [2 * SOL, 4 * SOL]);
+}
+
+#[test]
+fn a_subscriber_hears_of_an_impersonated_transaction_under_the_signature_that_it_gave() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--validators", "1"]);
+    let app = App::of(&localnet, 0);
+    let payer = Keypair::new();
+    app.fund(&payer.pubkey().to_string(), 5 * SOL);
+
+    let given = Signature::default().to_string();
+    let mut subscriber = Subscriber::new(
+        &localnet,
+        "signatureSubscribe",
+        json!([given, {"commitment": "confirmed"}]),
+    );
+    // This block lets the node look for the signature, in vain.
+    app.fund(&address(1), SOL);
+    app.send(&payer, &[transfer(&payer.pubkey(), &key(1), SOL)], true)
+        .expect("it lands");
+    assert_eq!(subscriber.next()["value"], json!({"err": null}));
+}
+
+#[test]
+fn a_history_is_paged_in_either_order_across_a_time_travel() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--validators", "1"]);
+    let app = App::of(&localnet, 0);
+    let airdrop = |lamports: u64| app.call("requestAirdrop", json!([address(1), lamports]));
+    let mut sent = vec![airdrop(SOL), airdrop(2 * SOL)];
+    app.call("surfnet_timeTravel", json!([{"absoluteSlot": 1_000_000}]));
+    sent.extend([airdrop(3 * SOL), airdrop(4 * SOL)]);
+
+    let page = |order: &str, cursor: &Value| {
+        let config = json!({"sortOrder": order, "limit": 3, "paginationToken": cursor});
+        let found = app.call("getTransactionsForAddress", json!([address(1), config]));
+        Vec::from_iter(
+            found["data"]
+                .as_array()
+                .expect("a list")
+                .iter()
+                .map(|line| line["signature"].clone()),
+        )
+    };
+    assert_eq!(page("asc", &Value::Null), sent[..3]);
+    assert_eq!(page("asc", &sent[1]), sent[2..]);
+    assert_eq!(page("desc", &sent[2]), [sent[1].clone(), sent[0].clone()]);
+
+    // No block has the number of this cursor.
+    assert_eq!(page("asc", &json!("500000:7")), sent[2..]);
+    assert_eq!(page("desc", &json!("500000:7")), [sent[1].clone(), sent[0].clone()]);
+}
+
+#[test]
+fn an_export_is_refused_where_its_cheatcode_is_and_then_leaves_the_old_file() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(&directory.path().join("net"), &["--validators", "1"]);
+    let app = App::of(&localnet, 0);
+    app.fund(&address(1), SOL);
+    let file = directory.path().join("accounts.json");
+    let path = file.to_str().expect("text");
+
+    let said = localnet.ask(&["export-snapshot", path]);
+    let exported = std::fs::read(&file).expect("a file");
+    let accounts: serde_json::Map<String, Value> = serde_json::from_slice(&exported).expect("JSON");
+    assert_eq!(accounts[&address(1)]["lamports"], SOL);
+    assert!(
+        said.starts_with(&format!("wrote {} accounts", accounts.len())),
+        "{said}"
+    );
+
+    let from_website =
+        ureq::get(format!("{}/accounts.json", url(&localnet, 0))).header("Origin", "https://example.com");
+    assert!(matches!(from_website.call(), Err(ureq::Error::StatusCode(403))));
+
+    app.call("surfnet_disableCheatcode", json!([["surfnet_exportSnapshot"]]));
+    let refused = run(&localnet.arguments(&["export-snapshot", path]));
+    assert!(refused.stderr.contains("disabled"), "{}", refused.stderr);
+    assert_eq!(std::fs::read(&file).expect("a file"), exported);
+}

@@ -137,3 +137,20 @@ fn loss_between_distant_nodes_costs_no_slot_and_next_to_no_repair() {
         }
     }
 }
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn every_case_of_the_api_gets_the_right_response() {
+    let report = bench("api --accounts 1000");
+    let rows = report["rows"].as_array().expect("rows");
+    let unmeasured = rows
+        .iter()
+        .filter(|row| !row["outcomes"][0]["cost"]["cpu_ms"].is_number());
+    assert_eq!(
+        Vec::from_iter(unmeasured.map(|row| &row["case"])),
+        [
+            "export to PostgreSQL, per 1,000 transactions",
+            "export to NATS, per 1,000 transactions"
+        ]
+    );
+}

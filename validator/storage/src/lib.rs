@@ -18,6 +18,7 @@
 //! # What this crate does not know
 //! Sockets, the node, and when a write is due.
 
+pub mod account_files;
 pub mod disk;
 pub mod durability;
 pub mod files;

@@ -5,8 +5,8 @@
 
 use super::NodeChain;
 use std::ops::RangeInclusive;
-use sundog_ledger::{AddressRecord, Block, Located};
-use sundog_rpc::{Chain as _, Commitment, History, chain::AddressWindow};
+use sundog_ledger::{AddressRecord, Block, Located, Place, Window};
+use sundog_rpc::{Chain as _, Commitment, History, cheater::Landing as _};
 use sundog_types::{Pubkey, Signature, Slot};
 
 impl NodeChain {
@@ -75,12 +75,28 @@ impl History for NodeChain {
         })
     }
 
-    fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
-        let window = AddressWindow {
-            at_least: self.served(window.at_least),
-            ..window.clone()
+    fn signatures_of(&self, address: &Pubkey, window: &Window, at_least: Commitment) -> Vec<AddressRecord> {
+        let timeline = self.timeline();
+        // A number that was jumped over lies between two blocks.
+        let before = |(number, index): Place| match timeline.ledger_slot(number) {
+            Some(slot) => (slot, index),
+            None => (timeline.ledger_slot_from(number), 0),
         };
-        let records = self.history.signatures_of(address, &window).into_iter();
+        let end_before = |slot: Slot| Some((slot.previous()?, u32::MAX));
+        let after = |(number, index): Place| match timeline.ledger_slot(number) {
+            Some(slot) => Some((slot, index)),
+            None => end_before(timeline.ledger_slot_from(number)),
+        };
+        let window = Window {
+            before: window.before.map(before),
+            after: window.after.and_then(after).max(end_before(timeline.first_slot())),
+            ..*window
+        };
+
+        let records = self
+            .history
+            .signatures_of(address, &window, self.served(at_least))
+            .into_iter();
         records
             .filter_map(|record| {
                 Some(AddressRecord {

@@ -29,7 +29,6 @@ use sundog_rpc::{Prices, chain::NodeFacts};
 use sundog_runtime::GenesisConfig;
 use sundog_runtime::chain::Chain;
 use sundog_server::geyser::Journal;
-use sundog_storage::rooted::Rooted;
 use sundog_types::{Pubkey, executed::ExecutedTransaction};
 use tokio::sync::{broadcast, watch};
 
@@ -97,12 +96,7 @@ impl NodeChain {
             cheats: Arc::new(CheatSender::new(Arc::clone(&node), faucet.clone())),
             node,
             facts,
-            history: Arc::new(LedgerHistory {
-                ledger,
-                view,
-                rooted: Rooted::default(),
-                queued,
-            }),
+            history: Arc::new(LedgerHistory::new(ledger, view, queued)),
             prices: Arc::default(),
             bundles: Arc::new(Mutex::new(bundles::Receipts::new())),
             snapshot_directory: PathBuf::new(),

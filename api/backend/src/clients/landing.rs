@@ -13,7 +13,10 @@ use solana_sdk_ids::{address_lookup_table, bpf_loader_upgradeable};
 use solana_transaction::versioned::VersionedTransaction;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 use sundog_os::clock::unix_ms;
@@ -61,6 +64,7 @@ pub(crate) struct ClientLanding {
     /// The first signature that a client gave an impersonation, and the one that replaced it. Some clients never read
     /// the response of `sendTransaction`, and ask for their own.
     replaced: Mutex<IndexMap<Signature, Signature>>,
+    replacements: AtomicU64,
 }
 
 impl ClientLanding {
@@ -71,12 +75,8 @@ impl ClientLanding {
             polls: Mutex::default(),
             requested: Mutex::default(),
             replaced: Mutex::default(),
+            replacements: AtomicU64::new(0),
         }
-    }
-
-    /// The signature by which the chain knows a client's transaction.
-    pub(crate) fn resolve(&self, signature: &Signature) -> Signature {
-        lock(&self.replaced).get(signature).copied().unwrap_or(*signature)
     }
 
     fn remember(&self, given: Signature, landed: Signature) {
@@ -85,6 +85,7 @@ impl ClientLanding {
             replaced.shift_remove_index(0);
         }
         replaced.insert(given, landed);
+        self.replacements.fetch_add(1, Ordering::Release);
     }
 }
 
@@ -179,6 +180,14 @@ impl Landing for ClientLanding {
             self.remember(given, transaction.signatures[0]);
         }
         Ok(())
+    }
+
+    fn resolve(&self, signature: &Signature) -> Signature {
+        lock(&self.replaced).get(signature).copied().unwrap_or(*signature)
+    }
+
+    fn replacements(&self) -> u64 {
+        self.replacements.load(Ordering::Acquire)
     }
 
     fn wall_clock(&self) -> i64 {

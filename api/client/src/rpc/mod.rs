@@ -14,7 +14,12 @@ pub use results::{Health, LatestBlockhash, SignatureStatus, VoteAccount, VoteAcc
 use crate::{proxy, resolver::DirectResolver};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
-use std::{fmt::Display, time::Duration};
+use std::{
+    fmt::Display,
+    io::{BufRead as _, BufReader, Write},
+    time::Duration,
+};
+use sundog_rpc::SNAPSHOT_PATH;
 use sundog_types::compact::CompactSort;
 use ureq::{config::ConfigBuilder, typestate::AgentScope, unversioned::transport::DefaultConnector};
 
@@ -176,6 +181,35 @@ impl Client {
             url: error::origin_of(&self.url),
             method: method.to_owned(),
             cause,
+        }
+    }
+
+    /// Writes the chain's accounts to `out` as they arrive, in the form that `--snapshot` loads, and returns their number.
+    ///
+    /// # Errors
+    /// If the node refuses, or the transfer or `out` fails.
+    pub fn export_accounts(&self, includes_programs: bool, out: &mut dyn Write) -> anyhow::Result<usize> {
+        let query = if includes_programs { "?programs" } else { "" };
+        let url = format!("{}{SNAPSHOT_PATH}{query}", self.url.trim_end_matches('/'));
+        let unreachable = |error: ureq::Error| CallError::unreachable(&url, &error);
+        let (head, mut body) = proxy::get(&self.agent, &url).call().map_err(unreachable)?.into_parts();
+        if !head.status.is_success() {
+            anyhow::bail!("{}", quote_from(&url, &body.read_to_string().map_err(unreachable)?));
+        }
+
+        // Each account has a line, and so has the closing brace.
+        let mut reader = BufReader::with_capacity(128 << 10, body.into_reader());
+        let mut lines = 0_usize;
+        loop {
+            let bytes = reader.fill_buf().map_err(|error| unreachable(error.into()))?;
+            if bytes.is_empty() {
+                out.write_all(b"\n")?;
+                return Ok(lines.saturating_sub(1));
+            }
+            out.write_all(bytes)?;
+            lines += bytes.iter().filter(|byte| **byte == b'\n').count();
+            let length = bytes.len();
+            reader.consume(length);
         }
     }
 

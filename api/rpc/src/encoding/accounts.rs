@@ -21,6 +21,24 @@ const ZSTD_LEVEL: i32 = 0;
 pub(crate) struct Shown<'a> {
     account: &'a AccountSharedData,
     data: Data<'a>,
+    /// The length of its whole data.
+    space: usize,
+}
+
+impl Shown<'_> {
+    /// For an account that was cut down to a slice of its data.
+    pub(crate) fn with_space(self, space: usize) -> Self {
+        Self { space, ..self }
+    }
+}
+
+/// An address that is written without a string of its own.
+pub(crate) struct Base58<'a>(pub(crate) &'a Pubkey);
+
+impl Serialize for Base58<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self.0)
+    }
 }
 
 /// An account's data in the requested encoding.
@@ -33,7 +51,7 @@ enum Data<'a> {
 }
 
 /// Bytes that are written in base64.
-struct Base64<'a>(&'a [u8]);
+pub(crate) struct Base64<'a>(pub(crate) &'a [u8]);
 
 impl Serialize for Base64<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -59,10 +77,10 @@ impl Serialize for Shown<'_> {
         let mut fields = serializer.serialize_struct("UiAccount", 6)?;
         fields.serialize_field("lamports", &self.account.lamports())?;
         fields.serialize_field("data", &self.data)?;
-        fields.serialize_field("owner", &self.account.owner().to_string())?;
+        fields.serialize_field("owner", &Base58(self.account.owner()))?;
         fields.serialize_field("executable", &self.account.executable())?;
         fields.serialize_field("rentEpoch", &self.account.rent_epoch())?;
-        fields.serialize_field("space", &self.account.data().len())?;
+        fields.serialize_field("space", &self.space)?;
         fields.end()
     }
 }
@@ -83,7 +101,7 @@ impl From<Shown<'_>> for UiAccount {
             owner: account.owner().to_string(),
             executable: account.executable(),
             rent_epoch: account.rent_epoch(),
-            space: Some(account.data().len() as u64),
+            space: Some(shown.space as u64),
         }
     }
 }
@@ -106,7 +124,8 @@ pub(crate) fn show_account<'a>(
         UiAccountEncoding::Base64Zstd => compress(data).map_or(Data::Base64(data), Data::Packed),
         UiAccountEncoding::JsonParsed => parsed(bank, address, account).map_or(Data::Base64(data), Data::Parsed),
     };
-    Ok(Shown { account, data })
+    let space = account.data().len();
+    Ok(Shown { account, data, space })
 }
 
 /// Compresses as a stream, as Agave does. `zstd::encode_all` would add the length to the frame's header.
@@ -156,7 +175,7 @@ fn base58(data: &[u8]) -> Result<String, RpcError> {
 }
 
 /// The requested part of the data; anything beyond the end is left out.
-fn sliced(data: &[u8], slice: Option<UiDataSliceConfig>) -> &[u8] {
+pub(crate) fn sliced(data: &[u8], slice: Option<UiDataSliceConfig>) -> &[u8] {
     let Some(UiDataSliceConfig { offset, length }) = slice else {
         return data;
     };

@@ -4,7 +4,8 @@ use super::{Footprint, Scan, footprint::forking};
 use crate::{
     Chain, Commitment,
     encoding::wire::decode_transaction,
-    methods::{check_filters, providers::jito::simulate::SIMULATED_MAX},
+    filters::Filters,
+    methods::providers::jito::simulate::SIMULATED_MAX,
     request::{self, Body, Call},
 };
 use serde::Deserialize as _;
@@ -151,7 +152,7 @@ fn scan_of(method: &str, params: &Value) -> Option<Scan> {
             let filters = Option::<Vec<RpcFilterType>>::deserialize(&params[1]["filters"])
                 .ok()?
                 .unwrap_or_default();
-            check_filters(&filters).ok()?;
+            Filters::new(filters.clone()).ok()?;
             let is_by_content = filters.iter().any(|filter| matches!(filter, RpcFilterType::Memcmp(_)));
             let is_local = CONSENSUS_PROGRAMS.contains(&address) && !is_by_content;
             (!is_local).then_some(Scan::ProgramAccounts {

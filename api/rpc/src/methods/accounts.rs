@@ -5,29 +5,31 @@ use crate::{
     budget::Charge,
     chain::{BankView, Chain},
     commitment::Commitment,
-    encoding::{accounts::show_account, tokens::token_account},
+    encoding::accounts::{Base58, show_account, sliced},
     error::{self, RpcError},
+    filters::Filters,
     params::{Params, bank_of, parse_addresses},
     text::Writer,
 };
 use serde_json::Value;
-use solana_account::{AccountSharedData, ReadableAccount};
+use solana_account::{Account, AccountSharedData, ReadableAccount};
 use solana_rpc_client_types::{
     config::{
         RpcAccountInfoConfig, RpcContextConfig, RpcLargestAccountsConfig, RpcLargestAccountsFilter,
         RpcProgramAccountsConfig, UiAccountEncoding, UiDataSliceConfig,
     },
-    filter::RpcFilterType,
     response::RpcAccountBalance,
 };
-use sundog_types::Pubkey;
+use solana_sdk_ids::stake;
+use sundog_types::{
+    Pubkey,
+    search::{Measure, Search},
+};
 
 /// The most accounts in one request.
 const MULTIPLE_ACCOUNTS_MAX: usize = 100;
 /// How many of the largest accounts are returned.
 const LARGEST_ACCOUNTS: usize = 20;
-/// The most filters in one request.
-const FILTERS_MAX: usize = 4;
 /// The most bytes of accounts that a scan may gather; a larger one is refused, because the answer would fill the memory
 /// of the node and of the caller.
 pub(crate) const SCAN_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -77,35 +79,27 @@ pub(super) fn get_largest_accounts(chain: &dyn Chain, mut params: Params) -> Res
     params.arity(0, 1)?;
     let config: RpcLargestAccountsConfig = params.config(0)?;
     let bank = chain.bank(Commitment::of(config.commitment));
-    let mut largest = Vec::new();
     let clock = clock(&*bank).unwrap_or_default();
-    let wants_locked = config
-        .filter
-        .map(|filter| filter == RpcLargestAccountsFilter::NonCirculating);
-    bank.accounts(&mut |key, account| {
-        if wants_locked.is_none_or(|locked| locked == is_locked(account, &clock)) {
-            keep_largest(&mut largest, LARGEST_ACCOUNTS, (account.lamports(), *key));
+    let largest = match config.filter {
+        None => bank.largest(Measure::Lamports, LARGEST_ACCOUNTS, &|_| true),
+        Some(RpcLargestAccountsFilter::Circulating) => bank.largest(Measure::Lamports, LARGEST_ACCOUNTS, &|account| {
+            !is_locked(account, &clock)
+        }),
+        Some(RpcLargestAccountsFilter::NonCirculating) => {
+            let mut locked = Vec::new();
+            let is_wanted = |account: &AccountSharedData| is_locked(account, &clock);
+            bank.accounts_of(
+                &stake::ID,
+                &mut Measure::Lamports.collector(&mut locked, LARGEST_ACCOUNTS, &is_wanted),
+            );
+            locked
         }
-        true
-    });
-    let shown = |(lamports, key): (u64, Pubkey)| RpcAccountBalance {
-        address: key.to_string(),
-        lamports,
     };
-    with_context(
-        chain,
-        bank.slot().get(),
-        largest.into_iter().map(shown).collect::<Vec<_>>(),
-    )
-}
-
-/// Adds an amount to the `max` largest, which are in descending order.
-pub(super) fn keep_largest(largest: &mut Vec<(u64, Pubkey)>, max: usize, new: (u64, Pubkey)) {
-    let place = largest.partition_point(|(amount, _)| *amount >= new.0);
-    if place < max {
-        largest.truncate(max - 1);
-        largest.insert(place, new);
-    }
+    let shown = largest.iter().map(|rank| RpcAccountBalance {
+        address: rank.address().to_string(),
+        lamports: rank.amount,
+    });
+    with_context(chain, bank.slot().get(), shown.collect::<Vec<_>>())
 }
 
 /// `getProgramAccounts`
@@ -113,18 +107,19 @@ pub(super) fn get_program_accounts(chain: &dyn Chain, mut params: Params, text: 
     params.arity(1, 2)?;
     let program = params.address(0)?;
     let config: RpcProgramAccountsConfig = params.config(1)?;
-    let filters = config.filters.unwrap_or_default();
-    check_filters(&filters)?;
+    let filters = Filters::new(config.filters.unwrap_or_default())?;
     let bank = bank_of(
         chain,
         config.account_config.commitment,
         config.account_config.min_context_slot,
     )?;
-    let mut found = scan(&*bank, &program, text, &mut |account| passes(&filters, account))?;
-    if config.sort_results.unwrap_or(true) {
-        found.accounts.sort_by_key(|(address, _)| *address);
-    }
     let view = View::new(&config.account_config, UiAccountEncoding::Binary);
+    let mut found = scan(&*bank, &filters.search(program), view, text, &|account| {
+        filters.pass(account)
+    })?;
+    if config.sort_results.unwrap_or(true) {
+        found.accounts.sort_by_key(|kept| kept.address);
+    }
     if config.with_context.unwrap_or(false) {
         write_with_context(chain, bank.slot().get(), text, |text| found.write(text, &*bank, view))
     } else {
@@ -192,80 +187,93 @@ impl View {
     }
 }
 
-/// Accounts with their addresses, and their charge against the budget.
+/// The accounts that a scan has found, and their charge against the budget.
 pub(super) struct Found {
-    accounts: Vec<(Pubkey, AccountSharedData)>,
+    accounts: Vec<Kept>,
     held: Charge,
+}
+
+/// An account that waits to be written.
+struct Kept {
+    address: Pubkey,
+    /// With only the requested slice of its data, if `space` is set.
+    account: AccountSharedData,
+    /// The length of its whole data.
+    space: Option<usize>,
+}
+
+impl Kept {
+    fn new(address: Pubkey, account: &AccountSharedData, view: View) -> Self {
+        // Parsing needs the whole data, and ignores a slice.
+        if view.slice.is_none() || view.encoding == UiAccountEncoding::JsonParsed {
+            return Self {
+                address,
+                account: account.clone(),
+                space: None,
+            };
+        }
+        let sliced = Account {
+            lamports: account.lamports(),
+            data: sliced(account.data(), view.slice).to_vec(),
+            owner: *account.owner(),
+            executable: account.executable(),
+            rent_epoch: account.rent_epoch(),
+        };
+        Self {
+            address,
+            account: sliced.into(),
+            space: Some(account.data().len()),
+        }
+    }
+
+    /// What it takes, in bytes.
+    fn cost(&self) -> usize {
+        self.account.data().len() + ACCOUNT_OVERHEAD_BYTES
+    }
 }
 
 impl Found {
     /// Writes them as a list. The memory of each is given back as soon as it is written.
     pub(super) fn write(self, text: &mut Writer, bank: &dyn BankView, view: View) -> Result<(), RpcError> {
         let Self { accounts, mut held } = self;
-        text.list(accounts, |text, (address, account)| {
-            held.shrink(cost(&account));
+        text.list(accounts, |text, kept| {
+            held.shrink(kept.cost());
             text.raw(r#"{"pubkey":"#)?;
-            text.json(&address.to_string())?;
+            text.json(&Base58(&kept.address))?;
             text.raw(r#","account":"#)?;
-            view.write(text, bank, (&address, &account))?;
+            let account = (&kept.address, &kept.account);
+            match kept.space {
+                Some(space) => text.json(&show_account(bank, account, view.encoding, None)?.with_space(space))?,
+                None => view.write(text, bank, account)?,
+            }
             text.raw("}")
         })
     }
 }
 
-/// What an account takes while it waits to be written, in bytes.
-fn cost(account: &AccountSharedData) -> usize {
-    account.data().len() + ACCOUNT_OVERHEAD_BYTES
-}
-
-/// Checks filters before they are used on every account of a program.
-///
-/// # Errors
-/// If there are too many, or one is too long or not in its encoding.
-pub(crate) fn check_filters(filters: &[RpcFilterType]) -> Result<(), RpcError> {
-    if filters.len() > FILTERS_MAX {
-        return Err(RpcError::invalid_params(format!(
-            "Too many filters provided; max {FILTERS_MAX}"
-        )));
-    }
-    for filter in filters {
-        filter
-            .verify()
-            .map_err(|e| RpcError::invalid_params(format!("Invalid param: {e:?}")))?;
-    }
-    Ok(())
-}
-
-/// Whether an account passes every filter.
-pub(crate) fn passes(filters: &[RpcFilterType], account: &AccountSharedData) -> bool {
-    filters.iter().all(|filter| match filter {
-        RpcFilterType::DataSize(size) => account.data().len() as u64 == *size,
-        RpcFilterType::Memcmp(compare) => compare.bytes_match(account.data()),
-        RpcFilterType::TokenAccountState => token_account(account.data()).is_some(),
-    })
-}
-
-/// Every account of a program that the caller wants.
+/// The accounts that a search finds and the caller wants.
 ///
 /// # Errors
 /// If they are too large for one answer, or nobody waits for it any more.
 pub(super) fn scan(
     bank: &dyn BankView,
-    owner: &Pubkey,
+    search: &Search,
+    view: View,
     text: &Writer,
-    want: &mut dyn FnMut(&AccountSharedData) -> bool,
+    want: &dyn Fn(&AccountSharedData) -> bool,
 ) -> Result<Found, RpcError> {
     let mut found = Found {
         accounts: Vec::new(),
         held: text.borrow(0)?,
     };
     let (mut bytes, mut room) = (0usize, true);
-    bank.accounts_of(owner, &mut |address, account| {
+    bank.search(search, &mut |address, account| {
         if want(account) {
-            bytes = bytes.saturating_add(cost(account));
-            room = bytes <= SCAN_BYTES_MAX && found.held.grow(cost(account));
+            let kept = Kept::new(*address, account, view);
+            bytes = bytes.saturating_add(kept.cost());
+            room = bytes <= SCAN_BYTES_MAX && found.held.grow(kept.cost());
             if room {
-                found.accounts.push((*address, account.clone()));
+                found.accounts.push(kept);
             }
         }
         room && text.is_wanted()

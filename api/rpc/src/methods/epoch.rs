@@ -1,6 +1,6 @@
 //! Methods about epochs: where the chain is in one, who leads, and who led.
 
-use super::{to_json, with_context};
+use super::with_context;
 use crate::{
     chain::Chain,
     commitment::Commitment,
@@ -14,7 +14,7 @@ use solana_rpc_client_types::config::{CommitmentConfig, RpcBlockProductionConfig
 use solana_sdk_ids::sysvar;
 use solana_slot_history::{Check, SlotHistory};
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
-use sundog_types::{Epoch, Slot, schedule::LeaderSchedule};
+use sundog_types::{Epoch, Pubkey, Slot, compact::CompactCollect, schedule::LeaderSchedule};
 
 /// The most slots in one request for leaders.
 const SLOT_LEADERS_MAX: usize = 5_000;
@@ -76,7 +76,7 @@ pub(super) fn get_slot_leader(chain: &dyn Chain, mut params: Params) -> Result<V
 }
 
 /// `getSlotLeaders`
-pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(2, 2)?;
     let (start, limit) = (params.take::<u64>(0)?, params.take::<u64>(1)?);
     if limit > SLOT_LEADERS_MAX as u64 {
@@ -87,16 +87,17 @@ pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params) -> Result<
     let leaders = chain.leaders();
     let timeline = chain.timeline();
     let slots = (start..start.saturating_add(limit)).map(Slot::new);
-    let named = slots.map(|slot| {
+    // A leader has several slots in a row, and many such turns.
+    let mut names = BTreeMap::new();
+    text.list(slots, |text, slot| {
         let leader = leaders.leader(timeline.ledger_slot_from(slot)).ok_or_else(|| {
             let epoch = leaders.epoch(slot);
             RpcError::invalid_params(format!(
                 "Invalid slot range: leader schedule for epoch {epoch} is unavailable"
             ))
         })?;
-        Ok(leader.to_string())
-    });
-    to_json(named.collect::<Result<Vec<_>, RpcError>>()?)
+        text.raw(names.entry(leader).or_insert_with(|| format!("\"{leader}\"")))
+    })
 }
 
 /// `getLeaderSchedule`
@@ -116,7 +117,7 @@ pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &
     let timeline = chain.timeline();
     // After time travel, an epoch's slots lie in more than one of the ledger's epochs.
     let mut schedules = BTreeMap::new();
-    let mut by_key = BTreeMap::<String, Vec<u64>>::new();
+    let mut by_key = BTreeMap::<Pubkey, Vec<u64>>::new();
     for index in 0..epochs.get_slots_in_epoch(epoch) {
         let slot = timeline.ledger_slot_from(first.saturating_add(index));
         let (epoch, at) = epochs.get_epoch_and_slot_index(slot.get());
@@ -126,7 +127,7 @@ pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &
             .or_insert_with(|| keyed_schedule(chain, Epoch::new(epoch), by_vote_account));
         let Some([identities, keys]) = known else { continue };
         if let Some(key) = keys.get(at).filter(|_| only.is_none() || only == identities.get(at)) {
-            by_key.entry(key.to_string()).or_default().push(index);
+            by_key.entry(key).or_default().push(index);
         }
     }
     if schedules.values().all(Option::is_none) {
@@ -136,7 +137,15 @@ pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &
         let message = format!("Node {identity} was not in the leader schedule for specified epoch");
         return Err(RpcError::new(IDENTITY_NOT_SCHEDULED, message));
     }
-    text.json(&by_key)
+    text.json(&by_name(by_key))
+}
+
+/// Encodes each key once, instead of once for each slot.
+fn by_name<T>(by_key: BTreeMap<Pubkey, T>) -> BTreeMap<String, T> {
+    by_key
+        .into_iter()
+        .map(|(key, value)| (key.to_string(), value))
+        .collect_map()
 }
 
 /// The leaders of one of the ledger's epochs, and the keys that a response names them by.
@@ -180,7 +189,7 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
             "Slot range too large; max {PRODUCTION_SLOTS_MAX}"
         )));
     }
-    let mut by_identity = BTreeMap::<String, (u64, u64)>::new();
+    let mut by_identity = BTreeMap::<Pubkey, (u64, u64)>::new();
     let made = produced(chain, first..=last, commitment)?;
     let mut epoch: Option<(Epoch, &LeaderSchedule)> = None;
     let timeline = chain.timeline();
@@ -193,12 +202,12 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
         }
         let leader = epoch.and_then(|(_, schedule)| schedule.get(index));
         if let Some(leader) = leader.filter(|leader| only.is_none_or(|only| only == *leader)) {
-            let counts = by_identity.entry(leader.to_string()).or_default();
+            let counts = by_identity.entry(leader).or_default();
             counts.0 += 1;
             counts.1 += u64::from(made.binary_search(&Slot::new(slot)).is_ok());
         }
     }
-    let value = json!({ "byIdentity": by_identity, "range": { "firstSlot": first, "lastSlot": last } });
+    let value = json!({ "byIdentity": by_name(by_identity), "range": { "firstSlot": first, "lastSlot": last } });
     with_context(chain, tip, value)
 }
 

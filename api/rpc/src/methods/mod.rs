@@ -1,7 +1,7 @@
 //! The methods, grouped by subject.
 
 mod accounts;
-pub(crate) use accounts::{View, check_filters, passes};
+pub(crate) use accounts::View;
 mod bank;
 mod blocks;
 pub(crate) use blocks::{ShownBlock, is_listed, write_block};
@@ -30,8 +30,9 @@ use crate::{
 use serde_json::{Value, json};
 use solana_account::ReadableAccount as _;
 use solana_clock::Clock;
+use sundog_cheats::Cheat;
 
-use Method::{Long, Profiling, Short, Switching};
+use Method::{Long, Profiling, Short, Switching, Writing};
 use cheats::switches::Switches;
 use providers::jito;
 
@@ -45,6 +46,8 @@ pub(crate) enum Method {
     Profiling(fn(&dyn Chain, &Profiles, Params, &mut Writer) -> Result<(), RpcError>),
     /// A short one that disables or enables cheatcodes.
     Switching(fn(&dyn Chain, &Switches, Params) -> Result<Value, RpcError>),
+    /// A cheatcode that only says what to write, so that several can land together.
+    Writing(fn(&dyn Chain, Params) -> Result<Vec<Cheat>, RpcError>),
 }
 
 /// Every method, sorted by name.
@@ -103,7 +106,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ),
     ("getSlot", Short(bank::get_slot)),
     ("getSlotLeader", Short(epoch::get_slot_leader)),
-    ("getSlotLeaders", Short(epoch::get_slot_leaders)),
+    ("getSlotLeaders", Long(epoch::get_slot_leaders)),
     ("getStakeMinimumDelegation", Short(bank::get_stake_minimum_delegation)),
     ("getSupply", Long(supply::get_supply)),
     ("getTipAccounts", Short(jito::tips::get_tip_accounts)),
@@ -159,7 +162,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
         Switching(cheats::switches::disable_cheatcode),
     ),
     ("surfnet_enableCheatcode", Switching(cheats::switches::enable_cheatcode)),
-    ("surfnet_exportSnapshot", Long(cheats::export_snapshot)),
+    ("surfnet_exportSnapshot", Long(cheats::export::export_snapshot)),
     ("surfnet_getActiveIdl", Long(cheats::idls::get_active_idl)),
     (
         "surfnet_getConfidentialBalance",
@@ -189,16 +192,16 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
         Profiling(cheats::profiles::profile_transaction),
     ),
     ("surfnet_registerIdl", Short(cheats::idls::register_idl)),
-    ("surfnet_resetAccount", Short(cheats::reset_account)),
+    ("surfnet_resetAccount", Writing(cheats::reset_account)),
     ("surfnet_resetNetwork", Short(cheats::reset_network)),
     ("surfnet_resumeClock", Short(cheats::resume_clock)),
-    ("surfnet_setAccount", Short(cheats::set_account)),
-    ("surfnet_setProgramAuthority", Short(cheats::set_program_authority)),
-    ("surfnet_setTokenAccount", Short(cheats::set_token_account)),
+    ("surfnet_setAccount", Writing(cheats::set_account)),
+    ("surfnet_setProgramAuthority", Writing(cheats::set_program_authority)),
+    ("surfnet_setTokenAccount", Writing(cheats::set_token_account)),
     ("surfnet_streamAccount", Short(cheats::source::stream_account)),
     ("surfnet_streamAccounts", Short(cheats::source::stream_accounts)),
     ("surfnet_timeTravel", Short(cheats::time_travel)),
-    ("surfnet_writeProgram", Short(cheats::write_program)),
+    ("surfnet_writeProgram", Writing(cheats::write_program)),
 ];
 
 /// The name of every method that is served over HTTP.

@@ -1,7 +1,7 @@
 //! Methods about SPL tokens: amounts, supplies, who holds them.
 
 use super::{
-    accounts::{View, keep_largest, scan},
+    accounts::{View, scan},
     with_context, write_with_context,
 };
 use crate::{
@@ -14,13 +14,15 @@ use crate::{
 };
 use serde_json::Value;
 use solana_account::{AccountSharedData, ReadableAccount};
-use solana_account_decoder::parse_token::{is_known_spl_token_id as is_token_program, spl_token_ids};
+use solana_account_decoder::parse_token::is_known_spl_token_id as is_token_program;
 use solana_rpc_client_types::{
     config::{CommitmentConfig, RpcAccountInfoConfig, RpcTokenAccountsFilter, UiAccountEncoding},
     response::RpcTokenAccountBalance,
 };
-use spl_token_2022_interface::state::Account;
-use sundog_types::Pubkey;
+use sundog_types::{
+    Pubkey,
+    search::{Key, Measure, Search},
+};
 
 /// How many of a token's largest accounts are returned.
 const LARGEST_ACCOUNTS: usize = 20;
@@ -64,18 +66,11 @@ pub(super) fn get_token_largest_accounts(chain: &dyn Chain, mut params: Params) 
     let config = params.take::<Option<CommitmentConfig>>(1)?;
     let bank = chain.bank(Commitment::of(config));
     let token = token_of(&*bank, &address)?;
-    let mut largest = Vec::<(u64, Pubkey)>::new();
-    for program in spl_token_ids() {
-        bank.accounts_of(&program, &mut |key, account| {
-            if let Some(held) = token_account(account.data()).filter(|held| held.mint == address) {
-                keep_largest(&mut largest, LARGEST_ACCOUNTS, (held.amount, *key));
-            }
-            true
-        });
-    }
-    let named = largest.iter().map(|(amount, key)| RpcTokenAccountBalance {
-        address: key.to_string(),
-        amount: token.amount(*amount),
+    let is_initialized = |account: &AccountSharedData| token_account(account.data()).is_some();
+    let largest = bank.largest(Measure::Tokens(address), LARGEST_ACCOUNTS, &is_initialized);
+    let named = largest.iter().map(|rank| RpcTokenAccountBalance {
+        address: rank.address().to_string(),
+        amount: token.amount(rank.amount),
     });
     with_context(chain, bank.slot().get(), named.collect::<Vec<_>>())
 }
@@ -86,7 +81,7 @@ pub(super) fn get_token_accounts_by_owner(
     params: Params,
     text: &mut Writer,
 ) -> Result<(), RpcError> {
-    token_accounts(chain, params, text, |token, who| token.owner == *who)
+    token_accounts(chain, params, text, Key::TokenOwner)
 }
 
 /// `getTokenAccountsByDelegate`
@@ -95,16 +90,14 @@ pub(super) fn get_token_accounts_by_delegate(
     params: Params,
     text: &mut Writer,
 ) -> Result<(), RpcError> {
-    token_accounts(chain, params, text, |token, who| {
-        Option::from(token.delegate) == Some(*who)
-    })
+    token_accounts(chain, params, text, Key::TokenDelegate)
 }
 
 fn token_accounts(
     chain: &dyn Chain,
     mut params: Params,
     text: &mut Writer,
-    belongs: fn(&Account, &Pubkey) -> bool,
+    key: fn(Pubkey) -> Key,
 ) -> Result<(), RpcError> {
     params.arity(2, 3)?;
     let who = params.address(0)?;
@@ -130,12 +123,11 @@ fn token_accounts(
             (*account.owner(), Some(mint))
         }
     };
-    let mut want = |account: &AccountSharedData| {
-        let token = token_account(account.data());
-        token.is_some_and(|token| belongs(&token, &who) && mint.is_none_or(|mint| mint == token.mint))
+    let want = |account: &AccountSharedData| {
+        token_account(account.data()).is_some_and(|token| mint.is_none_or(|mint| mint == token.mint))
     };
-    let found = scan(&*bank, &program, text, &mut want)?;
     let view = View::new(&config, UiAccountEncoding::Binary);
+    let found = scan(&*bank, &Search::by(program, key(who)), view, text, &want)?;
     write_with_context(chain, bank.slot().get(), text, |text| found.write(text, &*bank, view))
 }
 

@@ -2,7 +2,7 @@
 
 use super::write_with_context;
 use crate::{
-    chain::{AddressWindow, Chain},
+    chain::Chain,
     cheater::Cheater,
     commitment::Commitment,
     encoding::transactions::{Shape, encode_transaction},
@@ -18,6 +18,8 @@ use solana_rpc_client_types::{
     response::RpcConfirmedTransactionStatusWithSignature,
 };
 use solana_transaction_status::{EncodedConfirmedTransactionWithStatusMeta, TransactionDetails, TransactionStatus};
+use sundog_ledger::{Order, Window};
+use sundog_types::Signature;
 
 /// The most signatures in one request for statuses.
 const SIGNATURE_STATUSES_MAX: usize = 256;
@@ -136,38 +138,43 @@ pub(super) fn get_signatures_for_address(
     }
     let at_least = chain.served(at_least_confirmed(config.commitment)?);
     bank_at(chain, at_least, config.min_context_slot)?;
-    let window = AddressWindow {
-        before: config.before.as_deref().map(parse_signature).transpose()?,
-        until: config.until.as_deref().map(parse_signature).transpose()?,
-        at_least,
-        limit,
-    };
+    let before = config.before.as_deref().map(parse_signature).transpose()?;
+    let until = config.until.as_deref().map(parse_signature).transpose()?;
     let history = chain.history();
     let is_3_1 = chain.node().follows_3_1();
-    let lines = history.signatures_of(&address, &window);
-    let is_unknown = |signature: &_| {
-        history
-            .transaction(signature)
-            .is_none_or(|found| history.commitment(found.slot) < Some(at_least))
-    };
-    if let Some(signature) = [window.before, window.until]
-        .into_iter()
-        .flatten()
-        .find(|bound| !is_3_1 && is_unknown(bound))
-    {
-        return Err(RpcError::new(
+    let place = |signature: Signature| match history.transaction(&signature) {
+        Some(found) if history.commitment(found.slot) >= Some(at_least) => Ok(Some((found.slot, found.index))),
+        _ if is_3_1 => Ok(None),
+        _ => Err(RpcError::new(
             FILTER_TRANSACTION_NOT_FOUND,
             format!("Transaction {signature} not found"),
-        ));
+        )),
+    };
+    let window = Window {
+        before: before.map_or(Ok(None), place)?,
+        after: until.map_or(Ok(None), place)?,
+        order: Order::NewestFirst,
+        limit,
+    };
+    // Agave 3.1 finds nothing before an unknown transaction, and ignores an unknown end.
+    if before.is_some() && window.before.is_none() {
+        return text.raw("[]");
     }
+
+    let lines = history.signatures_of(&address, &window, at_least);
+    // Lines go back in time, so all that follow a finalized one are finalized too.
+    let mut commitment = None;
     text.list(lines.into_iter().take(limit), |text, line| {
+        if commitment != Some(Commitment::Finalized) {
+            commitment = history.commitment(line.slot);
+        }
         text.json(&RpcConfirmedTransactionStatusWithSignature {
             signature: line.signature.to_string(),
             slot: line.slot.get(),
             err: line.err.map(Into::into),
             memo: line.memo,
             block_time: line.block_time,
-            confirmation_status: history.commitment(line.slot).map(Into::into),
+            confirmation_status: commitment.map(Into::into),
             transaction_index: if is_3_1 { None } else { Some(line.index) },
         })
     })

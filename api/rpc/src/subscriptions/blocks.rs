@@ -21,7 +21,7 @@ use sundog_types::{Pubkey, executed::ExecutedTransaction};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct BlockFilter {
     /// Only those that name this address, and no block without any.
-    mentions: Option<Pubkey>,
+    pub(super) mentions: Option<Pubkey>,
     shape: Shape,
 }
 

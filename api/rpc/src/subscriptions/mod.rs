@@ -3,12 +3,14 @@
 mod blocks;
 mod news;
 mod ports;
+mod registry;
 mod topic;
 mod written;
 
 use crate::{
     budget::{Budget, Purse},
     chain::Chain,
+    cheater::{Cheater, Landing},
     commitment::Commitment,
     error::RpcError,
     methods::get_version,
@@ -18,6 +20,7 @@ use crate::{
 };
 use news::News;
 pub use ports::{ChainEvent, SubscriptionEffect, SubscriptionInput};
+use registry::{Registry, Subscription};
 use serde_json::{Value, json};
 use solana_rpc_client_types::response::RpcVote;
 use std::{
@@ -26,9 +29,9 @@ use std::{
 };
 use sundog_cheats::Timeline;
 use sundog_ledger::FrozenBlock;
-use sundog_types::{Effects, Machine, Now, Pubkey, Slot};
+use sundog_types::{Effects, Machine, Now, Slot, executed::ExecutedTransaction};
 pub use topic::TOPICS;
-use topic::{Moment, Next, Topic, slot_update};
+use topic::{Hits, Moment, Next, Topic, landed_signature, slot_update};
 use written::Written;
 
 /// Limits on subscriptions. Beyond them, a subscription is refused with an error, and a connection is closed.
@@ -36,7 +39,7 @@ use written::Written;
 pub struct SubscriptionLimits {
     /// Connections at once.
     pub connections: usize,
-    /// Subscriptions over all connections, or on one alone, as in Agave. Each costs a look-up for every block.
+    /// Subscriptions over all connections, or on one alone, as in Agave.
     pub total: usize,
 }
 
@@ -65,9 +68,9 @@ pub struct SubscriptionMetrics {
     pub refused_notifications: u64,
 }
 
-/// A WebSocket: its subscriptions by number, and the purse charged for its own part of each message.
+/// A WebSocket: the ids of its subscriptions, and the purse charged for its own part of each message.
 struct Listener {
-    topics: BTreeMap<u64, Topic>,
+    ids: BTreeSet<u64>,
     purse: Arc<Purse>,
 }
 
@@ -80,7 +83,10 @@ pub struct Subscriptions {
     shared: Arc<Purse>,
     alive: Arc<()>,
     connections: BTreeMap<u64, Listener>,
+    registry: Registry,
     next_id: u64,
+    /// The last value of [`Landing::replacements`].
+    replacements: u64,
     news: News,
     metrics: SubscriptionMetrics,
 }
@@ -96,7 +102,9 @@ impl Subscriptions {
             shared: Purse::new(budget),
             alive: Arc::default(),
             connections: BTreeMap::new(),
+            registry: Registry::default(),
             next_id: 0,
+            replacements: 0,
             news: News::new(),
             metrics: SubscriptionMetrics::default(),
         }
@@ -113,7 +121,7 @@ impl Subscriptions {
     pub fn of_connection(&self, connection: u64) -> usize {
         self.connections
             .get(&connection)
-            .map_or(0, |listener| listener.topics.len())
+            .map_or(0, |listener| listener.ids.len())
     }
 
     fn open(&mut self, connection: u64, out: &mut Effects<SubscriptionEffect>) {
@@ -122,7 +130,7 @@ impl Subscriptions {
             out.push(SubscriptionEffect::Close { connection });
         } else {
             let listener = Listener {
-                topics: BTreeMap::new(),
+                ids: BTreeSet::new(),
                 purse: Purse::new(&self.budget),
             };
             self.connections.entry(connection).or_insert(listener);
@@ -130,11 +138,19 @@ impl Subscriptions {
     }
 
     fn close(&mut self, connection: u64) {
-        let topics = self
-            .connections
-            .remove(&connection)
-            .map_or(0, |listener| listener.topics.len());
-        self.metrics.subscriptions -= topics as u64;
+        let listener = self.connections.remove(&connection);
+        for id in listener.into_iter().flat_map(|listener| listener.ids) {
+            self.end(id);
+        }
+    }
+
+    fn end(&mut self, id: u64) {
+        if let Some(subscription) = self.registry.remove(id)
+            && let Some(listener) = self.connections.get_mut(&subscription.connection)
+        {
+            listener.ids.remove(&id);
+        }
+        self.metrics.subscriptions = self.registry.len() as u64;
     }
 
     fn text(&mut self, connection: u64, text: &str, refusal: Option<&RpcError>, out: &mut Effects<SubscriptionEffect>) {
@@ -172,16 +188,10 @@ impl Subscriptions {
             if method == "getVersion" {
                 return get_version(&*self.chain, params);
             }
-            if let Some(name) = method
-                .strip_suffix("Unsubscribe")
-                .filter(|name| TOPICS.contains(name))
-            {
+            if let Some(name) = method.strip_suffix("Unsubscribe").filter(|name| TOPICS.contains(name)) {
                 return self.unsubscribe(connection, name, params);
             }
-            let Some(name) = method
-                .strip_suffix("Subscribe")
-                .filter(|name| TOPICS.contains(name))
-            else {
+            let Some(name) = method.strip_suffix("Subscribe").filter(|name| TOPICS.contains(name)) else {
                 return Err(RpcError::method_not_found());
             };
             let topic = Topic::parse(name, &mut params, &*self.chain)?;
@@ -190,41 +200,31 @@ impl Subscriptions {
     }
 
     fn subscribe(&mut self, connection: u64, topic: Topic) -> Result<Value, RpcError> {
-        let full = self.metrics.subscriptions >= self.limits.total as u64;
-        let topics = self
-            .connections
-            .get_mut(&connection)
-            .map(|listener| &mut listener.topics);
-        let Some(topics) = topics.filter(|_| !full) else {
-            self.metrics.refused_subscriptions += 1;
-            return Err(RpcError::internal(
-                "Internal Error: Subscription refused. Node subscription limit reached",
-            ));
+        let listener = match self.connections.get_mut(&connection) {
+            Some(listener) if self.registry.len() < self.limits.total => listener,
+            _ => {
+                self.metrics.refused_subscriptions += 1;
+                return Err(RpcError::internal(
+                    "Internal Error: Subscription refused. Node subscription limit reached",
+                ));
+            }
         };
         let id = self.next_id;
         self.next_id += 1;
         self.metrics.subscriptions += 1;
-        topics.insert(id, topic);
+        listener.ids.insert(id);
+        self.registry.insert(id, Subscription { connection, topic });
         Ok(json!(id))
     }
 
     fn unsubscribe(&mut self, connection: u64, name: &str, mut params: Params) -> Result<Value, RpcError> {
         params.arity(1, 1)?;
         let id: u64 = params.take(0)?;
-        let topics = self
-            .connections
-            .get_mut(&connection)
-            .map(|listener| &mut listener.topics);
-        let removed = topics.and_then(|topics| {
-            topics
-                .get(&id)
-                .is_some_and(|topic| topic.name() == name)
-                .then(|| topics.remove(&id))
-        });
-        if removed.is_none() {
+        let subscription = self.registry.get_mut(id);
+        if !subscription.is_some_and(|each| each.connection == connection && each.topic.name() == name) {
             return Err(RpcError::invalid_params("Invalid subscription id."));
         }
-        self.metrics.subscriptions -= 1;
+        self.end(id);
         Ok(json!(true))
     }
 
@@ -250,7 +250,9 @@ impl Subscriptions {
         };
         let timeline = written.map_or_else(|| self.chain.timeline(), Arc::new);
         let number = |slot: &Slot| timeline.number(*slot).get();
-        if let Some(update) = slot_update(now, event, &timeline) {
+        if self.registry.has_any("slotsUpdates")
+            && let Some(update) = slot_update(now, event, &timeline)
+        {
             self.notify_all("slotsUpdates", &update, out);
         }
         match event {
@@ -261,14 +263,9 @@ impl Subscriptions {
             ChainEvent::Rooted(slot) => self.notify_all("root", &json!(number(slot)), out),
             ChainEvent::Frozen(block) => {
                 self.received(block, number(&block.slot), out);
-                // Until it is final, its transactions would be most of a busy node's memory.
-                self.news.keep(if self.reads_transactions() {
-                    Arc::clone(block)
-                } else {
-                    block.with(Vec::new())
-                });
+                self.news.keep(block, self.reads_transactions());
             }
-            ChainEvent::Vote { vote, signature } => {
+            ChainEvent::Vote { vote, signature } if self.registry.has_any("vote") => {
                 let vote = RpcVote {
                     vote_pubkey: vote.vote_account.to_string(),
                     slots: vote.slots.iter().map(|(slot, _)| number(&Slot::new(*slot))).collect(),
@@ -282,6 +279,7 @@ impl Subscriptions {
             ChainEvent::FirstShred(_)
             | ChainEvent::Completed(_)
             | ChainEvent::Dead { .. }
+            | ChainEvent::Vote { .. }
             | ChainEvent::Confirmed(_) => {}
         }
     }
@@ -289,7 +287,7 @@ impl Subscriptions {
     /// Keeps track of the blocks while nobody listens, so that a new subscriber hears only what is new.
     fn follow(&mut self, event: &ChainEvent) {
         match event {
-            ChainEvent::Frozen(block) => self.news.keep(block.with(Vec::new())),
+            ChainEvent::Frozen(block) => self.news.keep(block, false),
             ChainEvent::Moved => {
                 for commitment in Commitment::ALL {
                     self.news.advance(commitment, self.chain.bank(commitment).ledger_slot());
@@ -301,121 +299,165 @@ impl Subscriptions {
 
     /// Whether any subscriber is shown the transactions of blocks.
     fn reads_transactions(&self) -> bool {
-        let mut topics = self.connections.values().flat_map(|listener| listener.topics.values());
-        topics.any(|topic| matches!(topic, Topic::Block { .. } | Topic::Logs { .. }))
+        self.registry.has_any("block") || self.registry.has_any("logs")
     }
 
     /// Sends the same notification to every subscriber of the topic with this name.
     fn notify_all(&mut self, name: &'static str, result: &Value, out: &mut Effects<SubscriptionEffect>) {
+        let ids = Vec::from_iter(self.registry.named(name));
+        if ids.is_empty() {
+            return;
+        }
         let result = result.to_string();
-        self.each(out, |topic, notice| {
-            if topic.name() == name {
-                notice(name, &mut |text| text.raw(&result));
-            }
-            Next::More
-        });
+        let mut missed = BTreeSet::new();
+        for id in ids {
+            missed.extend(self.notify(id, &mut |text| text.raw(&result), out).err());
+        }
+        close_all(missed, out);
     }
 
-    /// Goes through all subscriptions. `notify` gets a function that sends a notification, and returns how the
-    /// subscription goes on.
-    fn each(
+    /// Sends one notification.
+    ///
+    /// # Errors
+    /// The subscriber's connection, if there is no memory for the notification.
+    fn notify(
         &mut self,
+        id: u64,
+        result: &mut WriteResult<'_>,
         out: &mut Effects<SubscriptionEffect>,
-        mut notify: impl FnMut(&mut Topic, &mut dyn FnMut(&str, &mut WriteResult<'_>)) -> Next,
-    ) {
-        let metrics = &mut self.metrics;
-        for (connection, Listener { topics, purse }) in &mut self.connections {
-            let mut missed = false;
-            topics.retain(|id, topic| {
-                let next = notify(topic, &mut |name, result| {
-                    let text = notification(Writer::new(purse, Arc::downgrade(&self.alive)), name, *id, result);
-                    let Ok(text) = text else {
-                        metrics.refused_notifications += 1;
-                        missed = true;
-                        return;
-                    };
-                    metrics.notifications += 1;
-                    out.push(SubscriptionEffect::Send {
-                        connection: *connection,
-                        text,
-                    });
-                });
-                missed |= next == Next::Missed;
-                metrics.subscriptions -= u64::from(next == Next::Over);
-                next != Next::Over
-            });
-            if missed {
-                out.push(SubscriptionEffect::Close {
-                    connection: *connection,
-                });
-            }
-        }
+    ) -> Result<(), u64> {
+        let Some(Subscription { connection, topic }) = self.registry.get_mut(id) else {
+            return Ok(());
+        };
+        let connection = *connection;
+        let text = Writer::new(&self.connections[&connection].purse, Arc::downgrade(&self.alive));
+        let Ok(text) = notification(text, topic.name(), id, result) else {
+            self.metrics.refused_notifications += 1;
+            return Err(connection);
+        };
+        self.metrics.notifications += 1;
+        out.push(SubscriptionEffect::Send { connection, text });
+        Ok(())
     }
 
     /// Checks the three banks, and notifies subscribers of what is new in them.
     fn moved(&mut self, out: &mut Effects<SubscriptionEffect>) {
-        let (chain, shared, alive) = (
-            Arc::clone(&self.chain),
-            Arc::clone(&self.shared),
-            Arc::clone(&self.alive),
-        );
+        let chain = Arc::clone(&self.chain);
+        self.follow_replacements();
         for commitment in Commitment::ALL {
             let bank = chain.bank(commitment);
             let mut fresh = self.news.advance(commitment, bank.ledger_slot());
             renumber(&mut fresh.blocks, &chain.timeline());
-            for block in fresh
-                .blocks
-                .iter_mut()
-                .filter(|block| block.entries > 0 && block.transactions.is_empty())
-            {
-                if let Some(stored) = self
-                    .reads_transactions()
-                    .then(|| chain.history().block(block.slot))
-                    .flatten()
-                {
-                    *block = block.with(stored.transactions);
+            if self.reads_transactions() {
+                // These blocks arrived before the first subscriber that reads their transactions.
+                for block in &mut fresh.blocks {
+                    if block.entries > 0
+                        && block.transactions.is_empty()
+                        && let Some(stored) = chain.history().block(block.slot)
+                    {
+                        *block = block.with(stored.transactions);
+                    }
                 }
             }
-            let changed = fresh
-                .whole
-                .then(|| fresh.blocks.iter().flat_map(|block| &block.changed).copied().collect());
-            let changed: Option<BTreeSet<Pubkey>> = changed;
+
+            let concerned = self.registry.concerned(commitment, &*bank, &fresh);
             let moment = Moment {
                 chain: &*chain,
                 bank: &*bank,
-                commitment,
                 blocks: &fresh.blocks,
-                changed: changed.as_ref(),
+                is_whole: fresh.whole,
             };
-            let mut written = Written::new(&shared, &alive);
-            self.each(out, |topic, notice| {
-                let notifications = topic.notifications(&moment, &mut written);
-                for (slot, value) in &notifications.values {
-                    notice(topic.name(), &mut |text| {
-                        text.raw(&format!(r#"{{"context":{{"slot":{slot}}},"value":"#))?;
-                        text.share(value)?;
-                        text.raw("}")
-                    });
-                }
-                notifications.next
-            });
-            if written.refused > 0 {
-                self.metrics.refused_notifications += written.refused;
-                out.push(SubscriptionEffect::Full);
+            self.notify_concerned(&moment, concerned, out);
+        }
+    }
+
+    fn notify_concerned(
+        &mut self,
+        moment: &Moment<'_>,
+        concerned: BTreeMap<u64, Hits>,
+        out: &mut Effects<SubscriptionEffect>,
+    ) {
+        let shared = Arc::clone(&self.shared);
+        let alive = Arc::clone(&self.alive);
+        let mut written = Written::new(&shared, &alive);
+        let mut missed = BTreeSet::new();
+        for (id, hits) in concerned {
+            let Some(Subscription { connection, topic }) = self.registry.get_mut(id) else {
+                continue;
+            };
+            let connection = *connection;
+            let notifications = topic.notifications(moment, &hits, &mut written);
+            for (slot, value) in &notifications.values {
+                let mut result = |text: &mut Writer| {
+                    text.raw(&format!(r#"{{"context":{{"slot":{slot}}},"value":"#))?;
+                    text.share(value)?;
+                    text.raw("}")
+                };
+                missed.extend(self.notify(id, &mut result, out).err());
             }
+
+            match notifications.next {
+                Next::More => {}
+                Next::Soon => self.registry.make_due(id),
+                Next::Over => self.end(id),
+                Next::Missed => drop(missed.insert(connection)),
+            }
+        }
+
+        close_all(missed, out);
+        if written.refused > 0 {
+            self.metrics.refused_notifications += written.refused;
+            out.push(SubscriptionEffect::Full);
+        }
+    }
+
+    /// A client may subscribe to a signature before it sends the transaction, which impersonation then gives another one.
+    fn follow_replacements(&mut self) {
+        let landing = self.chain.cheater().and_then(Cheater::landing);
+        let replacements = landing.map_or(0, Landing::replacements);
+        if std::mem::replace(&mut self.replacements, replacements) == replacements {
+            return;
+        }
+        for id in Vec::from_iter(self.registry.named("signature")) {
+            let Some(mut subscription) = self.registry.remove(id) else {
+                continue;
+            };
+            if let Topic::Signature { signature, landed, .. } = &mut subscription.topic {
+                *landed = landed_signature(&*self.chain, signature);
+            }
+            self.registry.insert(id, subscription);
         }
     }
 
     /// Tells subscribers who asked for it that their transaction has arrived in a block.
     fn received(&mut self, block: &FrozenBlock, slot: u64, out: &mut Effects<SubscriptionEffect>) {
+        if !self.registry.has_any("signature") {
+            return;
+        }
         let result = json!({ "context": { "slot": slot }, "value": "receivedSignature" }).to_string();
-        self.each(out, |topic, notice| {
-            if topic.receives(block) {
-                notice(topic.name(), &mut |text| text.raw(&result));
+        let mut missed = BTreeSet::new();
+        for signature in block.transactions.iter().map(ExecutedTransaction::signature) {
+            for id in Vec::from_iter(self.registry.of_signature(&signature)) {
+                if self
+                    .registry
+                    .get_mut(id)
+                    .is_some_and(|each| each.topic.receives(&signature))
+                {
+                    missed.extend(self.notify(id, &mut |text| text.raw(&result), out).err());
+                }
             }
-            Next::More
-        });
+        }
+        close_all(missed, out);
     }
+}
+
+/// Closes the connections that have lost a notification.
+fn close_all(connections: BTreeSet<u64>, out: &mut Effects<SubscriptionEffect>) {
+    out.extend(
+        connections
+            .into_iter()
+            .map(|connection| SubscriptionEffect::Close { connection }),
+    );
 }
 
 impl Machine for Subscriptions {

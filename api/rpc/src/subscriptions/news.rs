@@ -4,7 +4,7 @@ use crate::commitment::Commitment;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_ledger::FrozenBlock;
 use sundog_types::{
-    Slot,
+    Signature, Slot,
     bounded::{BoundedMap, Evict},
 };
 
@@ -16,6 +16,8 @@ pub(super) const BLOCKS_MAX: usize = 512;
 /// Blocks that have been executed, and at which commitments they have been reported.
 pub(super) struct News {
     blocks: BoundedMap<Slot, Arc<FrozenBlock>>,
+    /// Those of each block's signatures, which are kept even if its transactions are not.
+    fingerprints: BoundedMap<Slot, Arc<[u64]>>,
     reported: [BTreeSet<Slot>; 3],
     tips: [Option<Slot>; 3],
     root: Option<Slot>,
@@ -25,8 +27,15 @@ pub(super) struct News {
 pub(super) struct Fresh {
     /// The blocks, oldest first.
     pub(super) blocks: Vec<Arc<FrozenBlock>>,
+    /// Those of their signatures.
+    pub(super) fingerprints: Vec<Arc<[u64]>>,
     /// Whether these are all blocks between the last tip and this one, so that no other account changed.
     pub(super) whole: bool,
+}
+
+/// Eight bytes of a signature's scalar, which its signer cannot choose.
+pub(super) fn fingerprint(signature: &Signature) -> u64 {
+    u64::from_le_bytes(*signature.as_array()[32..].first_chunk().expect("8 of 32 bytes"))
 }
 
 impl News {
@@ -34,6 +43,7 @@ impl News {
     pub(super) fn new() -> Self {
         Self {
             blocks: BoundedMap::new(BLOCKS_MAX, Evict::Lowest),
+            fingerprints: BoundedMap::new(BLOCKS_MAX, Evict::Lowest),
             reported: Default::default(),
             tips: Default::default(),
             root: None,
@@ -41,7 +51,20 @@ impl News {
     }
 
     /// Keeps a block until it is reported as finalized.
-    pub(super) fn keep(&mut self, block: Arc<FrozenBlock>) {
+    ///
+    /// Until then, its transactions would be most of a busy node's memory, so they are kept only if `with_transactions`.
+    pub(super) fn keep(&mut self, block: &Arc<FrozenBlock>, with_transactions: bool) {
+        let signatures = block
+            .transactions
+            .iter()
+            .map(|executed| fingerprint(&executed.signature()));
+        self.fingerprints.insert(block.slot, signatures.collect());
+
+        let block = if with_transactions {
+            Arc::clone(block)
+        } else {
+            block.with(Vec::new())
+        };
         if let Some((slot, _)) = self.blocks.insert(block.slot, block) {
             self.forget_below(slot.next());
         }
@@ -78,6 +101,11 @@ impl News {
                 .filter(|parent| parent.slot < block.slot);
         }
         fresh.reverse();
+        let fingerprints = fresh
+            .iter()
+            .filter_map(|block| self.fingerprints.get(&block.slot))
+            .cloned()
+            .collect();
         if commitment == Commitment::Finalized {
             // The ancestors of the next root are still needed. So are unreported blocks: a bank can be ahead of the
             // events, and its ancestors are unknown until its own block arrives.
@@ -88,11 +116,16 @@ impl News {
             self.forget_below(reported.chain(self.root).fold(tip, Slot::min));
         }
         let whole = before == Some(fresh.first().map_or(tip, |block| block.meta.parent));
-        Fresh { blocks: fresh, whole }
+        Fresh {
+            blocks: fresh,
+            fingerprints,
+            whole,
+        }
     }
 
     fn forget_below(&mut self, slot: Slot) {
         self.blocks.keep_from(&slot);
+        self.fingerprints.keep_from(&slot);
         for reported in &mut self.reported {
             *reported = reported.split_off(&slot);
         }
@@ -106,7 +139,7 @@ mod tests {
     fn news(blocks: &[(u64, u64)]) -> News {
         let mut news = News::new();
         for (slot, parent) in blocks {
-            news.keep(Arc::new(block(*slot, *parent)));
+            news.keep(&Arc::new(block(*slot, *parent)), true);
         }
         news
     }
@@ -179,7 +212,7 @@ mod tests {
     fn a_full_store_forgets_the_oldest_block() {
         let blocks: Vec<_> = (1..=BLOCKS_MAX as u64 + 2).map(|slot| (slot, slot - 1)).collect();
         let mut news = news(&blocks);
-        assert_eq!(news.blocks.len(), BLOCKS_MAX);
+        assert_eq!([news.blocks.len(), news.fingerprints.len()], [BLOCKS_MAX; 2]);
         let fresh = news
             .advance(Commitment::Processed, Slot::new(BLOCKS_MAX as u64 + 2))
             .blocks;
@@ -198,7 +231,7 @@ mod tests {
         for commitment in Commitment::ALL {
             check(&mut news, commitment, 3, &[]);
         }
-        news.keep(Arc::new(block(3, 2)));
+        news.keep(&Arc::new(block(3, 2)), true);
         for commitment in Commitment::ALL {
             check(&mut news, commitment, 3, &[1, 2, 3]);
         }

@@ -10,24 +10,23 @@ use crate::{
     cheater::Cheater,
     commitment::Commitment,
     error::RpcError,
-    methods::{View, check_filters, passes},
+    filters::Filters,
+    methods::{View, cheats::signatures::is_from_client},
     params::{Params, named},
     text::Text,
 };
 use serde_json::Value;
-use solana_account::ReadableAccount;
 use solana_rpc_client_types::{
     config::{
         RpcAccountInfoConfig, RpcProgramAccountsConfig, RpcSignatureSubscribeConfig, RpcTransactionLogsConfig,
         RpcTransactionLogsFilter, UiAccountEncoding,
     },
-    filter::RpcFilterType,
     response::{ProcessedSignatureResult, SlotTransactionStats, SlotUpdate},
 };
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_ledger::FrozenBlock;
-use sundog_types::{Now, Pubkey, Signature, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
+use sundog_types::{Now, Pubkey, Signature, Slot};
 
 /// The names of all topics: the prefixes of their methods' names.
 pub const TOPICS: [&str; 9] = [
@@ -67,13 +66,15 @@ pub(super) enum Topic {
     },
     Program {
         program: Pubkey,
-        filters: Vec<RpcFilterType>,
+        filters: Filters,
         view: View,
         commitment: Commitment,
     },
     Root,
     Signature {
         signature: Signature,
+        /// The signature under which it lands. It differs if the node has signed for the client.
+        landed: Signature,
         commitment: Commitment,
         received: bool,
     },
@@ -95,10 +96,18 @@ pub(super) struct Seen {
 pub(super) struct Moment<'a> {
     pub(super) chain: &'a dyn Chain,
     pub(super) bank: &'a dyn BankView,
-    pub(super) commitment: Commitment,
     pub(super) blocks: &'a [Arc<FrozenBlock>],
-    /// The accounts that may have changed since the last notification; `None` if any may have.
-    pub(super) changed: Option<&'a BTreeSet<Pubkey>>,
+    /// Whether no other block has changed the bank since the last moment.
+    pub(super) is_whole: bool,
+}
+
+/// What the new blocks have that a subscription names.
+#[derive(Default)]
+pub(super) struct Hits {
+    /// The accounts that they wrote, in ascending order.
+    pub(super) accounts: Vec<Pubkey>,
+    /// Each transaction's block among the new ones, and its index there.
+    pub(super) transactions: Vec<(usize, usize)>,
 }
 
 /// How a subscription goes on.
@@ -107,6 +116,8 @@ pub(super) enum Next {
     /// More notifications may follow.
     #[default]
     More,
+    /// One may be due at the next moment, even if no block concerns the subscription.
+    Soon,
     /// That was the last notification.
     Over,
     /// A notification was lost, because there was no memory for it.
@@ -122,6 +133,14 @@ pub(super) struct Notifications {
 }
 
 impl Notifications {
+    /// None yet, but the next moment tries again.
+    fn soon() -> Self {
+        Self {
+            values: Vec::new(),
+            next: Next::Soon,
+        }
+    }
+
     /// These values; one that is `None` was lost for lack of memory.
     fn all(values: impl Iterator<Item = (Slot, Option<Text>)>) -> Self {
         let mut notifications = Self::default();
@@ -143,7 +162,7 @@ impl Topic {
             "block" => BlockFilter::parse(params, chain).map(|(filter, commitment)| Self::Block { filter, commitment }),
             "logs" => Self::parse_logs(params),
             "program" => Self::parse_program(params, chain),
-            "signature" => Self::parse_signature(params),
+            "signature" => Self::parse_signature(params, chain),
             "root" => params.arity(0, 0).map(|()| Self::Root),
             "slot" => params.arity(0, 0).map(|()| Self::Slot),
             "slotsUpdates" => params.arity(0, 0).map(|()| Self::SlotsUpdates),
@@ -195,8 +214,8 @@ impl Topic {
         params.arity(1, 2)?;
         let program = params.take::<String>(0)?;
         let config: RpcProgramAccountsConfig = params.config(1)?;
-        let filters = config.filters.unwrap_or_default();
-        check_filters(&filters).map_err(|e| RpcError::invalid_params(format!("Invalid params: {}", e.message)))?;
+        let filters = Filters::new(config.filters.unwrap_or_default())
+            .map_err(|e| RpcError::invalid_params(format!("Invalid params: {}", e.message)))?;
         let (program, commitment) = (
             named(&program, "pubkey")?,
             Commitment::of(config.account_config.commitment),
@@ -209,13 +228,14 @@ impl Topic {
         })
     }
 
-    fn parse_signature(params: &mut Params) -> Result<Self, RpcError> {
+    fn parse_signature(params: &mut Params, chain: &dyn Chain) -> Result<Self, RpcError> {
         params.arity(1, 2)?;
         let signature = named(&params.take::<String>(0)?, "signature")?;
         let config: RpcSignatureSubscribeConfig = params.config(1)?;
         let received = config.enable_received_notification.unwrap_or(false);
         Ok(Self::Signature {
             signature,
+            landed: landed_signature(chain, &signature),
             commitment: Commitment::of(config.commitment),
             received,
         })
@@ -236,73 +256,104 @@ impl Topic {
         }
     }
 
-    /// Whether the subscriber wants to hear at once that its transaction is in a block, which this is. Returns `true`
-    /// only once.
-    pub(super) fn receives(&mut self, block: &FrozenBlock) -> bool {
-        let holds = |signature| block.transactions.iter().any(|each| each.signature() == signature);
+    /// The commitment of the blocks that it is about, if it has one.
+    pub(super) const fn commitment(&self) -> Option<Commitment> {
         match self {
-            Self::Signature {
-                signature, received, ..
-            } if *received && holds(*signature) => {
-                *received = false;
-                true
-            }
+            Self::Account { commitment, .. }
+            | Self::Block { commitment, .. }
+            | Self::Logs { commitment, .. }
+            | Self::Program { commitment, .. }
+            | Self::Signature { commitment, .. } => Some(*commitment),
+            Self::Root | Self::Slot | Self::SlotsUpdates | Self::Vote => None,
+        }
+    }
+
+    /// Whether the subscriber wants to hear at once that this transaction is in a block. Returns `true` only once.
+    pub(super) fn receives(&mut self, executed: &Signature) -> bool {
+        match self {
+            Self::Signature { landed, received, .. } if landed == executed => std::mem::take(received),
             _ => false,
         }
     }
 
-    /// The notifications that are due at this moment.
-    pub(super) fn notifications(&mut self, moment: &Moment<'_>, written: &mut Written<'_>) -> Notifications {
+    /// The notifications that are due at a moment of its commitment.
+    pub(super) fn notifications(
+        &mut self,
+        moment: &Moment<'_>,
+        hits: &Hits,
+        written: &mut Written<'_>,
+    ) -> Notifications {
         match self {
             Self::Account {
-                address,
-                view,
-                commitment,
-                seen,
-            } if *commitment == moment.commitment => seen.notification(moment, written, (address, *view)),
-            Self::Block { filter, commitment } if *commitment == moment.commitment => {
+                address, view, seen, ..
+            } => {
+                let was_written = moment.is_whole && !hits.accounts.is_empty();
+                seen.notification(moment.bank, was_written, written, (address, *view))
+            }
+            Self::Block { filter, .. } => {
                 let wanted = moment.blocks.iter().filter(|block| filter.wants(block));
                 Notifications::all(wanted.map(|block| (block.slot, written.block(moment.chain, block, filter))))
             }
-            Self::Logs { filter, commitment } if *commitment == moment.commitment => {
+            Self::Logs {
+                filter: LogFilter::Mentions(_),
+                ..
+            } => Notifications::all(hits.transactions.iter().map(|(number, index)| {
+                let block = &moment.blocks[*number];
+                (block.slot, written.logs(&block.transactions[*index]))
+            })),
+            Self::Logs { filter, .. } => {
                 let transactions = moment
                     .blocks
                     .iter()
                     .flat_map(|block| block.transactions.iter().map(|each| (block.slot, each)));
-                let wanted = transactions.filter(|(_, each)| filter.wants(each));
+                let wanted =
+                    transactions.filter(|(_, each)| matches!(filter, LogFilter::AllWithVotes) || is_from_client(each));
                 Notifications::all(wanted.map(|(slot, each)| (slot, written.logs(each))))
             }
-            Self::Program {
-                program,
-                filters,
-                view,
-                commitment,
-            } if *commitment == moment.commitment => changed_accounts(moment, written, program, filters, *view),
+            Self::Program { filters, view, .. } => {
+                changed_accounts(moment.bank, &hits.accounts, written, filters, *view)
+            }
             Self::Signature {
                 signature, commitment, ..
-            } if *commitment == moment.commitment => {
-                let Some(status) = moment.chain.signature_status(signature, false) else {
-                    return Notifications::default();
-                };
-                if status.commitment < *commitment {
-                    let landing = moment.chain.cheater().and_then(Cheater::landing);
-                    if let (Commitment::Confirmed, Some(landing)) = (status.commitment, landing) {
-                        landing.request_finality(signature);
-                    }
-                    return Notifications::default();
-                }
-                let err = status.status.err().map(Into::into);
-                let Some(text) = written.write(|text| text.json(&ProcessedSignatureResult { err })) else {
-                    // The next moment tries again.
-                    return Notifications::default();
-                };
-                Notifications {
-                    values: vec![(moment.bank.slot(), text)],
-                    next: Next::Over,
-                }
-            }
-            _ => Notifications::default(),
+            } => outcome(moment, written, signature, *commitment),
+            Self::Root | Self::Slot | Self::SlotsUpdates | Self::Vote => Notifications::default(),
         }
+    }
+}
+
+pub(super) fn landed_signature(chain: &dyn Chain, given: &Signature) -> Signature {
+    let landing = chain.cheater().and_then(Cheater::landing);
+    landing.map_or(*given, |landing| landing.resolve(given))
+}
+
+/// The one notification about a transaction, if it has reached the commitment.
+fn outcome(
+    moment: &Moment<'_>,
+    written: &mut Written<'_>,
+    signature: &Signature,
+    commitment: Commitment,
+) -> Notifications {
+    let Some(status) = moment.chain.signature_status(signature, false) else {
+        return Notifications::default();
+    };
+    if status.commitment < commitment {
+        let Some(landing) = moment.chain.cheater().and_then(Cheater::landing) else {
+            return Notifications::default();
+        };
+        if status.commitment == Commitment::Confirmed {
+            landing.request_finality(signature);
+        }
+        // Such a chain may hold a status back, or serve confirmed blocks as finalized. No block marks the end of that.
+        return Notifications::soon();
+    }
+
+    let err = status.status.err().map(Into::into);
+    let Some(text) = written.write(|text| text.json(&ProcessedSignatureResult { err })) else {
+        return Notifications::soon();
+    };
+    Notifications {
+        values: vec![(moment.bank.slot(), text)],
+        next: Next::Over,
     }
 }
 
@@ -316,27 +367,29 @@ fn view(config: RpcAccountInfoConfig, chain: &dyn Chain) -> View {
 }
 
 impl Seen {
-    /// The notification that is due if a new block wrote to the account, even if that left it as it was.
+    /// The notification that is due if the account has changed, or a new block wrote it and left it as it was.
     fn notification(
         &mut self,
-        moment: &Moment<'_>,
+        bank: &dyn BankView,
+        was_written: bool,
         written: &mut Written<'_>,
         (address, view): (&Pubkey, View),
     ) -> Notifications {
-        let slot = moment.bank.slot();
-        let wrote = moment.changed.map(|changed| changed.contains(address));
-        if !self.late && wrote == Some(false) {
+        let slot = bank.slot();
+        let state = written.state(bank, address);
+        let is_due = self.late || state != self.state || (was_written && slot > self.slot);
+        if !is_due {
             return Notifications::default();
         }
-        let state = written.state(moment.bank, address);
-        let is_due = self.late || state != self.state || (wrote == Some(true) && slot > self.slot);
-        let text = is_due.then(|| written.account(moment.bank, address, view));
+
         // If there is no memory, the next moment tries again: only the newest state counts.
-        self.late = matches!(text, Some(None));
-        let Some(text) = text.flatten() else {
-            return Notifications::default();
+        let text = written.account(bank, address, view);
+        self.late = text.is_none();
+        let Some(text) = text else {
+            return Notifications::soon();
         };
-        (self.slot, self.state) = (slot, state);
+        self.slot = slot;
+        self.state = state;
         Notifications {
             values: vec![(slot, text)],
             ..Notifications::default()
@@ -345,30 +398,27 @@ impl Seen {
 }
 
 impl LogFilter {
-    fn wants(&self, executed: &ExecutedTransaction) -> bool {
+    pub(super) const fn mentions(&self) -> Option<Pubkey> {
         match self {
-            Self::All => !is_simple_vote(&executed.transaction) && !sundog_cheats::is_cheat(&executed.transaction),
-            Self::AllWithVotes => true,
-            Self::Mentions(key) => executed.addresses().any(|address| address == key),
+            Self::Mentions(address) => Some(*address),
+            Self::All | Self::AllWithVotes => None,
         }
     }
 }
 
-/// The accounts of a program that the new blocks changed, as they are now.
+/// Those of a program's changed accounts that pass the filters, as they are now.
 fn changed_accounts(
-    moment: &Moment<'_>,
+    bank: &dyn BankView,
+    changed: &[Pubkey],
     written: &mut Written<'_>,
-    program: &Pubkey,
-    filters: &[RpcFilterType],
+    filters: &Filters,
     view: View,
 ) -> Notifications {
-    let changed: BTreeSet<_> = moment.blocks.iter().flat_map(|block| &block.changed).collect();
-    let wanted = changed.into_iter().filter(|address| {
-        let account = moment.bank.account(address);
-        account.is_some_and(|account| account.owner() == program && passes(filters, &account))
-    });
+    let wanted = changed
+        .iter()
+        .filter(|address| bank.account(address).is_some_and(|account| filters.pass(&account)));
     let texts = wanted.map(|address| {
-        let account = written.account(moment.bank, address, view)?;
+        let account = written.account(bank, address, view)?;
         written.write(|text| {
             text.raw(r#"{"pubkey":""#)?;
             text.raw(&address.to_string())?;
@@ -377,7 +427,7 @@ fn changed_accounts(
             text.raw("}")
         })
     });
-    Notifications::all(texts.map(|text| (moment.bank.slot(), text)))
+    Notifications::all(texts.map(|text| (bank.slot(), text)))
 }
 
 /// What `slotsUpdatesSubscribe` reports about an event.

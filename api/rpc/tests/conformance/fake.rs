@@ -21,8 +21,8 @@ use sundog_rpc::{
     BankView, Chain, Commitment, History, Purse, Reply, Rpc,
     budget::{BUDGET_BYTES, Budget},
     chain::{
-        AddressWindow, AirdropRefusal, Heights, Inflation, LatestBlockhash, NodeFacts, PerformanceSample,
-        SignatureStatus, Simulation, Submission, SubmitRefusal, VoteAccountFacts,
+        AirdropRefusal, Heights, Inflation, LatestBlockhash, NodeFacts, PerformanceSample, SignatureStatus, Simulation,
+        Submission, SubmitRefusal, VoteAccountFacts,
     },
 };
 use sundog_types::{
@@ -538,7 +538,7 @@ impl History for Fake {
             record: record.clone(),
         })
     }
-    fn signatures_of(&self, _: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
+    fn signatures_of(&self, _: &Pubkey, window: &sundog_ledger::Window, _: Commitment) -> Vec<AddressRecord> {
         let line = AddressRecord {
             signature: Signature::from([5; 64]),
             slot: Slot::new(158),

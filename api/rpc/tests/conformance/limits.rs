@@ -177,7 +177,7 @@ fn every_list_has_a_limit() {
 }
 
 #[test]
-fn a_scan_that_finds_too_much_is_refused() {
+fn a_scan_that_finds_too_much_is_refused_unless_it_asks_for_a_slice() {
     let fake = Fake::default();
     let mut bank = FakeBank::new(160);
     for n in 100..108 {
@@ -185,11 +185,21 @@ fn a_scan_that_finds_too_much_is_refused() {
             .insert(key(n), account(1, vec![0; 10 * 1024 * 1024], key(99)));
     }
     fake.set_bank(Commitment::Finalized, bank);
-    let config = json!({ "encoding": "base64", "dataSlice": { "offset": 0, "length": 0 } });
-    assert_eq!(
-        fake.error("getProgramAccounts", json!([key(99).to_string(), config]))["code"],
-        json!(-32012)
-    );
+    let slice = json!({ "offset": 9, "length": 3 });
+    for whole in [
+        json!({ "encoding": "base64" }),
+        json!({ "encoding": "jsonParsed", "dataSlice": slice }),
+    ] {
+        assert_eq!(
+            fake.error("getProgramAccounts", json!([key(99).to_string(), whole]))["code"],
+            json!(-32012)
+        );
+    }
+
+    let sliced = json!({ "encoding": "base64", "dataSlice": slice });
+    let found = fake.result("getProgramAccounts", json!([key(99).to_string(), sliced]));
+    assert_eq!(found[7]["account"]["data"], json!(["AAAA", "base64"]));
+    assert_eq!(found[7]["account"]["space"], 10 * 1024 * 1024);
 }
 
 /// A node with an account of 10 MiB, and the parameters that ask for it `times` times.

@@ -180,10 +180,12 @@ fn a_signature_is_told_once_when_it_is_sure_enough() {
         json!([signature(5).to_string(), { "commitment": "confirmed" }]),
     );
     assert!(world.moved().is_empty());
+    world.bank(Commitment::Processed, 164, |_| {});
     world.land(Commitment::Processed, Ok(()));
     assert!(world.moved().is_empty());
+    world.bank(Commitment::Confirmed, 164, |_| {});
     world.land(Commitment::Confirmed, Ok(()));
-    let expect = json!({ "context": { "slot": 161 }, "value": { "err": null } });
+    let expect = json!({ "context": { "slot": 164 }, "value": { "err": null } });
     assert_eq!(
         world.event(ChainEvent::Moved),
         [("signatureNotification".to_owned(), id, expect)]
@@ -194,6 +196,30 @@ fn a_signature_is_told_once_when_it_is_sure_enough() {
         world.call("signatureUnsubscribe", json!([id]))["error"]["code"],
         json!(-32602)
     );
+}
+
+#[test]
+fn a_pending_signature_is_looked_up_again_only_for_a_block_that_has_it() {
+    let mut world = World::new();
+    world.bank(Commitment::Processed, 163, |_| {});
+    world.moved();
+    // Its block has been executed, but the bank does not include it yet.
+    let mut holding = frozen(165, 164);
+    holding.transactions[0].transaction.signatures[0] = signature(5);
+    world.event(ChainEvent::Frozen(Arc::new(frozen(164, 163))));
+    world.event(ChainEvent::Frozen(Arc::new(holding)));
+    world.subscribe(
+        "signatureSubscribe",
+        json!([signature(5).to_string(), { "commitment": "processed" }]),
+    );
+    assert!(world.moved().is_empty());
+
+    // A lookup would find this status.
+    world.land(Commitment::Processed, Ok(()));
+    world.bank(Commitment::Processed, 164, |_| {});
+    assert!(world.moved().is_empty());
+    world.bank(Commitment::Processed, 165, |_| {});
+    assert_eq!(world.moved(), [json!({ "err": null })]);
 }
 
 #[test]

@@ -4,7 +4,10 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use solana_account::ReadableAccount as _;
 use spl_token_2022_interface::{generic_token_account::GenericTokenAccount as _, state::Account as TokenAccount};
 use std::{collections::BTreeSet, ops::Range};
-use sundog_rpc::Commitment;
+use sundog_rpc::{
+    Commitment,
+    matching::{Matcher, Selector},
+};
 use sundog_types::{
     Pubkey, Signature,
     block::AccountWrite,
@@ -20,7 +23,7 @@ use yellowstone_grpc_proto::{
     },
 };
 
-/// Filters of one kind, and slices. Each is tried on everything that a block has.
+/// Filters of one kind, and slices.
 pub(crate) const FILTERS_MAX: usize = 1_024;
 /// The other limits are Yellowstone's.
 const NAME_BYTES_MAX: usize = 128;
@@ -30,14 +33,76 @@ const COMPARED_BYTES_MAX: usize = 128;
 /// Filters of one kind, by name.
 pub(crate) type Named<T> = Vec<(String, T)>;
 
+/// Filters of one kind, of which only those are tried that an account or a transaction may concern.
+pub(crate) struct Indexed<T> {
+    filters: Named<T>,
+    matcher: Matcher,
+}
+
+impl<T> Default for Indexed<T> {
+    fn default() -> Self {
+        Self::new(Vec::new(), |_| Vec::new())
+    }
+}
+
+impl<T> Indexed<T> {
+    fn new(filters: Named<T>, selectors: fn(&T) -> Vec<Selector>) -> Self {
+        let mut matcher = Matcher::default();
+        for (number, (_, filter)) in (0..).zip(&filters) {
+            for selector in selectors(filter) {
+                matcher.insert(selector, number);
+            }
+        }
+        Self { filters, matcher }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.filters.is_empty()
+    }
+
+    fn names(&self, candidates: Vec<u64>, passes: impl Fn(&T) -> bool) -> Vec<String> {
+        let candidates = candidates.into_iter().map(|number| &self.filters[number as usize]);
+        let passed = candidates.filter(|(_, filter)| passes(filter));
+        passed.map(|(name, _)| name.clone()).collect()
+    }
+}
+
+impl Indexed<AccountFilter> {
+    /// The names of the filters that pass a write.
+    pub(crate) fn passing(&self, write: &AccountWrite) -> Vec<String> {
+        let candidates = self.matcher.of_account(&write.address, &write.account);
+        self.names(candidates, |filter| filter.passes(write))
+    }
+}
+
+impl Indexed<TransactionFilter> {
+    /// The names of the filters that pass a transaction.
+    pub(crate) fn passing(&self, executed: &ExecutedTransaction) -> Vec<String> {
+        let signature = selecting(&executed.signature());
+        let balances = executed
+            .meta
+            .pre_token_balances
+            .iter()
+            .chain(&executed.meta.post_token_balances);
+        let named = executed.addresses().chain(balances.map(|balance| &balance.owner));
+        let candidates = self.matcher.of_addresses(named.chain([&signature]));
+        self.names(candidates, |filter| filter.passes(executed))
+    }
+}
+
+/// Lets a signature select a transaction as an address does.
+fn selecting(signature: &Signature) -> Pubkey {
+    Pubkey::new_from_array(*signature.as_array().last_chunk().expect("32 of 64 bytes"))
+}
+
 /// All filters of a stream.
 #[derive(Default)]
 pub(crate) struct Filters {
     pub(crate) level: Commitment,
     pub(crate) slots: Named<proto::SubscribeRequestFilterSlots>,
-    pub(crate) accounts: Named<AccountFilter>,
-    pub(crate) transactions: Named<TransactionFilter>,
-    pub(crate) statuses: Named<TransactionFilter>,
+    pub(crate) accounts: Indexed<AccountFilter>,
+    pub(crate) transactions: Indexed<TransactionFilter>,
+    pub(crate) statuses: Indexed<TransactionFilter>,
     pub(crate) entries: Named<()>,
     pub(crate) blocks: Named<BlockFilter>,
     pub(crate) metas: Named<()>,
@@ -64,9 +129,15 @@ impl Filters {
         Ok(Self {
             level: level(request.commitment)?,
             slots: named(request.slots, Ok)?,
-            accounts: named(request.accounts, AccountFilter::new)?,
-            transactions: named(request.transactions, TransactionFilter::new)?,
-            statuses: named(request.transactions_status, TransactionFilter::new)?,
+            accounts: Indexed::new(named(request.accounts, AccountFilter::new)?, AccountFilter::selectors),
+            transactions: Indexed::new(
+                named(request.transactions, TransactionFilter::new)?,
+                TransactionFilter::selectors,
+            ),
+            statuses: Indexed::new(
+                named(request.transactions_status, TransactionFilter::new)?,
+                TransactionFilter::selectors,
+            ),
             entries: named(request.entry, |_| Ok(()))?,
             blocks: named(request.blocks, BlockFilter::new)?,
             metas: named(request.blocks_meta, |_| Ok(()))?,
@@ -77,6 +148,7 @@ impl Filters {
     /// The accounts that the filters name one by one.
     pub(crate) fn listed_accounts(&self) -> Vec<Pubkey> {
         self.accounts
+            .filters
             .iter()
             .flat_map(|(_, filter)| &filter.addresses.listed)
             .copied()
@@ -93,7 +165,8 @@ impl Filters {
             metas,
             ..
         } = self;
-        accounts.len() + transactions.len() + statuses.len() + entries.len() + blocks.len() + metas.len() > 0
+        let has_indexed = !(accounts.is_empty() && transactions.is_empty() && statuses.is_empty());
+        has_indexed || entries.len() + blocks.len() + metas.len() > 0
     }
 }
 
@@ -140,6 +213,12 @@ impl Addresses {
             listed: addresses(listed)?,
             cuckoo: cuckoo.map(Into::into),
         })
+    }
+
+    /// A selector for each address, unless it has others than those listed.
+    fn selectors(&self) -> Option<Vec<Selector>> {
+        let is_listed = self.cuckoo.is_none() && !self.listed.is_empty();
+        is_listed.then(|| self.listed.iter().copied().map(Selector::Address).collect())
     }
 
     pub(crate) fn has(&self, address: &Pubkey) -> bool {
@@ -224,7 +303,29 @@ impl AccountFilter {
         })
     }
 
-    pub(crate) fn passes(
+    fn selectors(&self) -> Vec<Selector> {
+        if let Some(selectors) = self.addresses.selectors() {
+            return selectors;
+        }
+        let compared = self.conditions.iter().filter_map(|condition| match condition {
+            Condition::Holds(offset, bytes) => Some((*offset, &bytes[..])),
+            _ => None,
+        });
+        let owners = &self.owners.listed;
+        if owners.len() <= 1 {
+            return vec![Selector::content(owners.first().copied(), compared)];
+        }
+        // The bytes are not copied for each of any number of owners.
+        match Selector::content(None, compared) {
+            Selector::Content { bytes, .. } if bytes.is_empty() => {
+                let of_owner = |owner: &Pubkey| Selector::content(Some(*owner), std::iter::empty());
+                owners.iter().map(of_owner).collect()
+            }
+            by_bytes => vec![by_bytes],
+        }
+    }
+
+    fn passes(
         &self,
         AccountWrite {
             address,
@@ -267,7 +368,17 @@ impl TransactionFilter {
         })
     }
 
-    pub(crate) fn passes(&self, executed: &ExecutedTransaction) -> bool {
+    fn selectors(&self) -> Vec<Selector> {
+        if let Some(signature) = &self.signature {
+            return vec![Selector::Address(selecting(signature))];
+        }
+        let required = self.required.first().copied().map(Selector::Address);
+        self.included
+            .selectors()
+            .unwrap_or_else(|| vec![required.unwrap_or(Selector::Everything)])
+    }
+
+    fn passes(&self, executed: &ExecutedTransaction) -> bool {
         let sides = [&executed.meta.pre_token_balances, &executed.meta.post_token_balances];
         let counts = |balance: &&TokenBalance| {
             let is_same =

@@ -38,6 +38,10 @@ fn matched<T>(filters: &Named<T>, passes: impl Fn(&T) -> bool, make: impl FnOnce
         .filter(|(_, filter)| passes(filter))
         .map(|(name, _)| name.clone())
         .collect();
+    for_names(names, make)
+}
+
+fn for_names(names: Vec<String>, make: impl FnOnce() -> Kind) -> Option<SubscribeUpdate> {
     (!names.is_empty()).then(|| update(names, make()))
 }
 
@@ -60,10 +64,20 @@ pub(crate) fn of_block(
     timeline: &Timeline,
 ) -> Updates {
     type Make = fn(&Content, usize) -> Option<SubscribeUpdate>;
+    let unless = |is_unwanted: bool, count: usize| if is_unwanted { 0 } else { count };
     let sections: [(usize, Make); 6] = [
-        (block.details.writes.len(), Content::account),
-        (block.transactions.len(), Content::transaction),
-        (block.transactions.len(), Content::status),
+        (
+            unless(filters.accounts.is_empty(), block.details.writes.len()),
+            Content::account,
+        ),
+        (
+            unless(filters.transactions.is_empty(), block.transactions.len()),
+            Content::transaction,
+        ),
+        (
+            unless(filters.statuses.is_empty(), block.transactions.len()),
+            Content::status,
+        ),
         (block.details.entries.len(), Content::entry),
         (filters.blocks.len(), Content::block),
         (1, |content, _| {
@@ -114,7 +128,7 @@ impl Content {
                 bank_id,
             })
         };
-        matched(&self.filters.accounts, |filter| filter.passes(write), make)
+        for_names(self.filters.accounts.passing(write), make)
     }
 
     fn account_info(
@@ -158,7 +172,7 @@ impl Content {
                 bank_id: self.bank_id,
             })
         };
-        matched(&self.filters.transactions, |filter| filter.passes(executed), make)
+        for_names(self.filters.transactions.passing(executed), make)
     }
 
     fn status(&self, index: usize) -> Option<SubscribeUpdate> {
@@ -173,7 +187,7 @@ impl Content {
                 bank_id: self.bank_id,
             })
         };
-        matched(&self.filters.statuses, |filter| filter.passes(executed), make)
+        for_names(self.filters.statuses.passing(executed), make)
     }
 
     fn entry(&self, index: usize) -> Option<SubscribeUpdate> {

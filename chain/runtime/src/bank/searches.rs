@@ -35,7 +35,10 @@ impl Bank {
             return self.visit(&mut if_found);
         };
         for address in addresses {
-            if self.account(&address).is_some_and(|account| !if_found(&address, &account)) {
+            if self
+                .account(&address)
+                .is_some_and(|account| !if_found(&address, &account))
+            {
                 return;
             }
         }
@@ -70,17 +73,13 @@ impl Bank {
 
         // Most of the ranked accounts are not wanted, or have shrunk since the root.
         let mut largest = Vec::new();
-        let mut offer = |address: &Pubkey, account: &AccountSharedData| {
-            if let Some(rank) = measure.rank(address, account)
-                && is_wanted(account)
-            {
-                rank.insert_into(&mut largest, count);
-            }
-            true
-        };
         match searches_of(measure) {
-            Some(searches) => searches.iter().for_each(|search| self.search(search, &mut offer)),
-            None => self.visit(&mut offer),
+            Some(searches) => {
+                for search in &searches {
+                    self.search(search, &mut measure.collector(&mut largest, count, is_wanted));
+                }
+            }
+            None => self.visit(&mut measure.collector(&mut largest, count, is_wanted)),
         }
         largest
     }

@@ -142,10 +142,14 @@ impl BankState {
         own.data_bytes = own.accounts.values().map(|account| account.data().len()).sum();
         self.origins.shrink_to_fit();
 
-        let writes = own.accounts.iter().zip(&self.origins).map(|((address, after), origin)| {
-            let before = origin.before.get().expect("the lattice hash has looked it up");
-            (address, before.as_ref(), after)
-        });
+        let writes = own
+            .accounts
+            .iter()
+            .zip(&self.origins)
+            .map(|((address, after), origin)| {
+                let before = origin.before.get().expect("the lattice hash has looked it up");
+                (address, before.as_ref(), after)
+            });
         own.index = Arc::new(if self.position.block_height == 0 {
             Changes::of_genesis(own.accounts.len())
         } else {

@@ -66,8 +66,12 @@ impl Changes {
 
             for (old, new) in old_keys.into_iter().zip(new_keys) {
                 if old != new || old_program != after.owner() {
-                    changes.rows.extend(old.map(|key| (row(old_program, key, address), false)));
-                    changes.rows.extend(new.map(|key| (row(after.owner(), key, address), true)));
+                    changes
+                        .rows
+                        .extend(old.map(|key| (row(old_program, key, address), false)));
+                    changes
+                        .rows
+                        .extend(new.map(|key| (row(after.owner(), key, address), true)));
                 }
             }
         }
@@ -149,7 +153,11 @@ impl Index {
             return Ok(None);
         }
         let term = term(&search.program, search.key.unwrap_or(Key::Size(0)));
-        let start = if search.key.is_some() { &term[..] } else { &term[..PROGRAM_BYTES] };
+        let start = if search.key.is_some() {
+            &term[..]
+        } else {
+            &term[..PROGRAM_BYTES]
+        };
 
         let accounts = self.accounts.load(Ordering::Relaxed).max(0).cast_unsigned();
         let limit = ROWS_MIN.max(accounts / SCAN_ADVANTAGE);
@@ -160,7 +168,9 @@ impl Index {
             return Ok(None);
         }
 
-        let rows = keys.iter().filter_map(|key| <&Row>::try_from(&key[PREFIX.len()..]).ok());
+        let rows = keys
+            .iter()
+            .filter_map(|key| <&Row>::try_from(&key[PREFIX.len()..]).ok());
         let mut addresses: Vec<Pubkey> = rows.map(address_in).collect();
         addresses.extend(blocks.iter().flat_map(|block| block.added(start)));
         addresses.sort_unstable();
@@ -190,7 +200,11 @@ impl<'a> Builder<'a> {
     pub(crate) fn add(&mut self, address: &Pubkey, account: &AccountSharedData) -> Result<bool, StoreError> {
         let keys = Key::all_of(account).into_iter().flatten();
         self.rows.extend(keys.map(|key| row(account.owner(), key, address)));
-        if self.rows.len() < SORTED_ROWS { Ok(true) } else { self.commit() }
+        if self.rows.len() < SORTED_ROWS {
+            Ok(true)
+        } else {
+            self.commit()
+        }
     }
 
     /// Completes the index, once every account was added. The next root then records that in the store.

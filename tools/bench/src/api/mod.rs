@@ -78,7 +78,10 @@ pub(crate) fn run(args: &ApiArgs, stretch: Duration, json: bool) -> anyhow::Resu
         spinner.step(case.name());
         let row = Row {
             case: case.name(),
-            outcomes: sessions.iter_mut().map(|session| Outcome::of(case.run(session))).collect(),
+            outcomes: sessions
+                .iter_mut()
+                .map(|session| Outcome::of(case.run(session)))
+                .collect(),
         };
         if !json {
             spinner.say(report.line(&row));

@@ -70,7 +70,11 @@ impl Report {
     }
 
     pub(super) fn head(&self) -> String {
-        let title = if self.shows_latency { "latency, ms" } else { "CPU time, ms" };
+        let title = if self.shows_latency {
+            "latency, ms"
+        } else {
+            "CPU time, ms"
+        };
         let mut names = format!("{title:NAME_WIDTH$}");
         let mut sizes = format!("{:NAME_WIDTH$}", "accounts");
         for column in &self.columns {

@@ -47,7 +47,11 @@ impl FromStr for Peer {
         let mut parts = rest.split(',');
         let mut peer = Self {
             name: name.to_owned(),
-            rpc: parts.next().filter(|url| url.starts_with("http")).ok_or(FORM)?.to_owned(),
+            rpc: parts
+                .next()
+                .filter(|url| url.starts_with("http"))
+                .ok_or(FORM)?
+                .to_owned(),
             websocket: None,
             pid: None,
         };

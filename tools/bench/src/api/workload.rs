@@ -163,7 +163,10 @@ impl Workload {
         let [limit, _] = budget(COMPUTE_UNITS, 0);
         let mut transactions = (0..count).step_by(at_once).map(|first| {
             let numbers = first..count.min(first + at_once as u64);
-            [limit.clone()].into_iter().chain(numbers.flat_map(instructions)).collect()
+            [limit.clone()]
+                .into_iter()
+                .chain(numbers.flat_map(instructions))
+                .collect()
         });
         self.sender.land_all(client, &mut transactions)
     }

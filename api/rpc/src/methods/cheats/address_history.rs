@@ -6,7 +6,6 @@
 use super::{cheater, take_address};
 use crate::{
     Chain, Commitment, History, RpcError,
-    chain::AddressWindow,
     encoding::{
         tokens::token_account,
         transactions::{Shape, encode_transaction},
@@ -21,12 +20,12 @@ use solana_account::ReadableAccount as _;
 use solana_rpc_client_types::config::{CommitmentConfig, UiTransactionEncoding};
 use solana_transaction_status::{TransactionConfirmationStatus, TransactionDetails};
 use std::collections::BTreeSet;
-use sundog_cheats::token::{TOKEN, TOKEN_2022};
-use sundog_ledger::AddressRecord;
+use sundog_ledger::{self as ledger, AddressRecord, Window};
 use sundog_types::{
-    Pubkey,
+    Pubkey, Slot,
     bounded::{BoundedMap, Evict},
     executed::{ExecutedTransaction, TokenBalance},
+    search::{self, Key, TOKEN_PROGRAMS},
 };
 
 /// The most results in a page of signatures, and of full transactions. A higher limit is lowered to these.
@@ -104,15 +103,20 @@ struct Bounds<T> {
 }
 
 impl<T: Ord> Bounds<T> {
-    fn is_too_low(&self, value: &T) -> bool {
-        self.gt.as_ref().is_some_and(|bound| value <= bound)
-            || self.gte.iter().chain(&self.eq).any(|bound| value < bound)
-    }
-
     fn contains(&self, value: &T) -> bool {
+        let is_too_low = self.gt.as_ref().is_some_and(|bound| value <= bound)
+            || self.gte.iter().chain(&self.eq).any(|bound| value < bound);
         let is_too_high = self.lt.as_ref().is_some_and(|bound| value >= bound)
             || self.lte.iter().chain(&self.eq).any(|bound| value > bound);
-        !is_too_high && !self.is_too_low(value)
+        !is_too_high && !is_too_low
+    }
+
+    /// The lowest and the highest value that it names as an end, whether or not it contains them.
+    fn ends(&self) -> [Option<&T>; 2] {
+        [
+            self.gt.iter().chain(&self.gte).chain(&self.eq).max(),
+            self.lt.iter().chain(&self.lte).chain(&self.eq).min(),
+        ]
     }
 }
 
@@ -163,30 +167,60 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// Visits an address's history, newest first, until `visit` returns `false`.
+    /// The part of a history in which the filters and the cursor can find anything.
+    fn window(&self) -> Window {
+        let [first_slot, last_slot] = self.slots.ends();
+        let [first, last] = self.positions.ends();
+        let first = first.copied().max(first_slot.map(|slot| (*slot, 0)));
+        let last = last
+            .copied()
+            .into_iter()
+            .chain(last_slot.map(|slot| (*slot, u32::MAX)))
+            .min();
+
+        // A window does not contain its own ends.
+        let after = first.and_then(|(slot, index)| match index.checked_sub(1) {
+            Some(index) => Some((Slot::new(slot), index)),
+            None => Some((Slot::new(slot).previous()?, u32::MAX)),
+        });
+        Window {
+            after,
+            before: last.map(|(slot, index)| (Slot::new(slot), index.saturating_add(1))),
+            order: if self.is_ascending {
+                ledger::Order::OldestFirst
+            } else {
+                ledger::Order::NewestFirst
+            },
+            // The cursor's own transaction may be among them.
+            limit: SIGNATURES_MAX.min(self.limit + 1),
+        }
+    }
+
+    /// Visits a window of an address's history, and then what follows it, until `visit` returns `false`.
     fn scan(
         &mut self,
         address: &Pubkey,
+        mut window: Window,
         mut visit: impl FnMut(&mut Self, AddressRecord) -> bool,
     ) -> Result<(), RpcError> {
-        let mut window = AddressWindow {
-            before: None,
-            until: None,
-            at_least: self.at_least,
-            limit: SIGNATURES_MAX,
-        };
         loop {
-            let records = self.history.signatures_of(address, &window);
+            let records = self.history.signatures_of(address, &window, self.at_least);
             let is_last = records.len() < window.limit;
             self.scanned += records.len().max(1);
             if self.scanned > SCANNED_MAX {
                 let why = format!(
-                    "The search reads more than {SCANNED_MAX} transactions; raise `filters.slot.gte`, or use \
+                    "The search reads more than {SCANNED_MAX} transactions; narrow it with `filters.slot`, or use \
                      getSignaturesForAddress"
                 );
                 return Err(RpcError::new(SCAN_ERROR, why));
             }
-            window.before = records.last().map(|record| record.signature);
+
+            let reached = records.last().map(AddressRecord::place);
+            match window.order {
+                ledger::Order::NewestFirst => window.before = reached,
+                ledger::Order::OldestFirst => window.after = reached,
+            }
+            window.limit = SIGNATURES_MAX.min(2 * window.limit);
             if !records.into_iter().all(|record| visit(self, record)) || is_last {
                 return Ok(());
             }
@@ -195,26 +229,27 @@ impl<'a> Search<'a> {
 
     /// Adds an address's transactions that pass the filters and `is_wanted`.
     fn collect(&mut self, address: &Pubkey, is_wanted: impl Fn(&AddressRecord) -> bool) -> Result<(), RpcError> {
-        self.scan(address, |search, record| {
+        self.scan(address, self.window(), |search, record| {
             let position = (record.slot.get(), record.index);
-            if search.is_past_the_page(position) {
-                return false;
-            }
             if search.passes(&record, position) && is_wanted(&record) {
                 search.page.insert(position, record);
             }
-            true
+            !search.has_reached_the_end(position)
         })
     }
 
-    /// Whether neither this position nor an older one can be on the page.
-    fn is_past_the_page(&self, position: Position) -> bool {
-        let is_full = !self.is_ascending && self.page.len() == self.limit;
-        let is_older = self
-            .page
-            .first_key_value()
-            .is_some_and(|(oldest, _)| position < *oldest);
-        (is_full && is_older) || self.slots.is_too_low(&position.0) || self.positions.is_too_low(&position)
+    /// Whether nothing beyond this position can be on the page.
+    fn has_reached_the_end(&self, position: Position) -> bool {
+        let is_beyond = if self.is_ascending {
+            self.page
+                .last_key_value()
+                .is_some_and(|(newest, _)| position >= *newest)
+        } else {
+            self.page
+                .first_key_value()
+                .is_some_and(|(oldest, _)| position <= *oldest)
+        };
+        self.page.len() == self.limit && is_beyond
     }
 
     fn passes(&self, record: &AddressRecord, position: Position) -> bool {
@@ -231,17 +266,24 @@ impl<'a> Search<'a> {
     fn collect_tokens(&mut self, chain: &dyn Chain, owner: &Pubkey, which: TokenAccounts) -> Result<(), RpcError> {
         let mut accounts = BTreeSet::new();
         let bank = chain.bank(self.at_least);
-        for program in [TOKEN, TOKEN_2022] {
-            bank.accounts_of(&program, &mut |address, account| {
-                if token_account(account.data()).is_some_and(|token| token.owner == *owner) {
-                    accounts.insert(*address);
-                }
-                accounts.len() <= SCANNED_MAX
-            });
+        for program in TOKEN_PROGRAMS {
+            bank.search(
+                &search::Search::by(program, Key::TokenOwner(*owner)),
+                &mut |address, account| {
+                    if token_account(account.data()).is_some() {
+                        accounts.insert(*address);
+                    }
+                    accounts.len() <= SCANNED_MAX
+                },
+            );
         }
         // The owner signed for the accounts that it has closed or given away since.
         let history = self.history;
-        self.scan(owner, |_, record| {
+        let everything = Window {
+            limit: SIGNATURES_MAX,
+            ..Window::default()
+        };
+        self.scan(owner, everything, |_, record| {
             if let Some(found) = history.transaction(&record.signature) {
                 let owned = found
                     .record
@@ -371,7 +413,7 @@ mod tests {
     use serde_json::Value;
     use std::ops::RangeInclusive;
     use sundog_ledger::{Block, Located};
-    use sundog_types::{Signature, Slot};
+    use sundog_types::Signature;
 
     /// A history of so many transactions, numbered from 0, two in each slot. The number is also the signature.
     struct Numbered(u64);
@@ -399,7 +441,7 @@ mod tests {
         fn transaction(&self, _: &Signature) -> Option<Located> {
             None
         }
-        fn signatures_of(&self, _: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
+        fn signatures_of(&self, _: &Pubkey, window: &Window, _: Commitment) -> Vec<AddressRecord> {
             let record = |number: u64| {
                 let mut signature = [0; 64];
                 signature[..8].copy_from_slice(&number.to_le_bytes());
@@ -413,11 +455,15 @@ mod tests {
                     block_time,
                 }
             };
-            (0..window.before.as_ref().map_or(self.0, number))
-                .rev()
-                .take(window.limit)
-                .map(record)
-                .collect()
+            let position = |(slot, index): (Slot, u32)| 2 * slot.get() + u64::from(index.min(2));
+            let first = window
+                .after
+                .map_or(0, |(slot, index)| position((slot, index.saturating_add(1))));
+            let numbers = first..window.before.map_or(self.0, position).min(self.0);
+            match window.order {
+                ledger::Order::NewestFirst => numbers.rev().take(window.limit).map(record).collect(),
+                ledger::Order::OldestFirst => numbers.take(window.limit).map(record).collect(),
+            }
         }
     }
 
@@ -463,10 +509,25 @@ mod tests {
     }
 
     #[test]
+    fn a_page_reads_only_its_own_transactions_however_far_its_cursor_is() {
+        for config in [
+            json!({}),
+            json!({"sortOrder": "asc"}),
+            json!({"paginationToken": "9:0"}),
+            json!({"sortOrder": "asc", "paginationToken": "400000:1"}),
+        ] {
+            let config: Config = serde_json::from_value(config).expect("a configuration");
+            let mut search = Search::new(&Numbered(1_000_000), &config, Filters::default(), 3).expect("a search");
+            search.collect(&Pubkey::default(), |_| true).expect("a page");
+            assert_eq!((search.page.len(), search.scanned), (3, 4));
+        }
+    }
+
+    #[test]
     fn a_search_that_reads_too_much_fails_and_a_narrower_one_works() {
-        assert_eq!(page(1_000_000, json!({})), Ok(vec![999_997, 999_998, 999_999]));
-        assert_eq!(page(1_000_000, json!({"sortOrder": "asc"})), Err(SCAN_ERROR));
-        let narrow = json!({"sortOrder": "asc", "filters": {"slot": {"gte": 499_000}}});
-        assert_eq!(page(1_000_000, narrow), Ok(vec![998_000, 998_001, 998_002]));
+        let early = json!({"filters": {"blockTime": {"lte": 9}}});
+        assert_eq!(page(1_000_000, early), Err(SCAN_ERROR));
+        let narrow = json!({"filters": {"blockTime": {"lte": 9}, "slot": {"lt": 1_000}}});
+        assert_eq!(page(1_000_000, narrow), Ok(vec![17, 18, 19]));
     }
 }

@@ -48,5 +48,5 @@ pub(in crate::methods) fn clone_program_account(chain: &dyn Chain, mut params: P
             change: program.into(),
         },
     ];
-    apply(chain, &[], cheats)
+    apply(chain, cheats)
 }

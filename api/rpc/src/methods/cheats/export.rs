@@ -1,24 +1,30 @@
 //! `surfnet_exportSnapshot`: the chain's accounts, in the form that `--snapshot` loads.
 //!
-//! The `export-snapshot` command reads a state of any size in pages.
+//! A response must fit the node's memory budget. [`SNAPSHOT_PATH`] streams a state of any size instead.
 
-use super::{address, cheater, optional_address};
+use super::{address, cheater};
 use crate::{
-    Chain, RpcError,
-    encoding::accounts::encode_account,
+    BankView, Chain, RpcError,
+    encoding::accounts::{Base58, Base64, encode_account},
     methods::{send::newest, write_with_context},
     params::Params,
     text::Writer,
 };
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_account_decoder::{UiAccountData, UiAccountEncoding};
 use solana_sdk_ids::{bpf_loader_upgradeable, feature, sysvar};
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeSet,
+    io::{self, Write},
+    sync::Arc,
+};
 use sundog_cheats::detached::is_staking_program;
 use sundog_types::Pubkey;
+
+/// Where a GET streams the accounts, without sysvars and feature gates. The query `programs` includes programs.
+pub const SNAPSHOT_PATH: &str = "/accounts.json";
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -26,21 +32,7 @@ struct Config {
     scope: Option<Value>,
     filter: Option<Filter>,
     include_parsed_accounts: Option<bool>,
-    page: Option<Page>,
 }
-
-/// Sundog's own option, for states that exceed one response. An empty page is the last.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Page {
-    /// The last address of the page before, in the order of their bytes.
-    after: Option<String>,
-    /// The page ends with the account that takes it to this size.
-    bytes: usize,
-}
-
-/// What an entry takes beside its data, in bytes.
-const ENTRY_BYTES: usize = 200;
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -52,6 +44,118 @@ struct Filter {
     exclude_feature_gates: Option<bool>,
 }
 
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Entry<'a> {
+    lamports: u64,
+    owner: Base58<'a>,
+    executable: bool,
+    rent_epoch: u64,
+    data: Base64<'a>,
+    parsed_data: Option<UiAccountData>,
+}
+
+/// The accounts of one block that a client has asked for.
+pub struct Export {
+    bank: Arc<dyn BankView>,
+    filter: Filter,
+    included: BTreeSet<Pubkey>,
+    excluded: BTreeSet<Pubkey>,
+    is_parsed: bool,
+}
+
+impl Export {
+    fn new(chain: &dyn Chain, config: Config) -> Result<Self, RpcError> {
+        if config.scope.is_some_and(|scope| scope != "network") {
+            return Err(RpcError::invalid_params(
+                "Invalid params: only the scope \"network\" is supported",
+            ));
+        }
+        let filter = config.filter.unwrap_or_default();
+        Ok(Self {
+            bank: chain.bank(newest(chain)),
+            included: addresses(filter.include_accounts.as_ref())?,
+            excluded: addresses(filter.exclude_accounts.as_ref())?,
+            filter,
+            is_parsed: config.include_parsed_accounts == Some(true),
+        })
+    }
+
+    /// What [`SNAPSHOT_PATH`] streams for a query.
+    pub(crate) fn of_query(chain: &dyn Chain, query: &str) -> Result<Self, RpcError> {
+        cheater(chain)?;
+        let filter = Filter {
+            include_program_accounts: Some(query == "programs"),
+            exclude_sysvars: Some(true),
+            exclude_feature_gates: Some(true),
+            ..Filter::default()
+        };
+        let config = Config {
+            filter: Some(filter),
+            ..Config::default()
+        };
+        Self::new(chain, config)
+    }
+
+    /// Writes a JSON object in one pass over the accounts. Each account has a line of its own.
+    ///
+    /// # Errors
+    /// Those of `out`.
+    pub fn write(&self, chain: &dyn Chain, out: &mut dyn Write) -> io::Result<()> {
+        out.write_all(b"{")?;
+        let mut written = Ok(());
+        let mut separator = "\n";
+        let mut line = Vec::new();
+        self.bank.accounts(&mut |address, account| {
+            if self.wants(chain, address, account) {
+                line.clear();
+                line.extend(std::mem::replace(&mut separator, ",\n").as_bytes());
+                written = self
+                    .encode(address, account, &mut line)
+                    .and_then(|()| out.write_all(&line));
+            }
+            written.is_ok()
+        });
+        written?;
+        out.write_all(b"\n}")
+    }
+
+    fn wants(&self, chain: &dyn Chain, address: &Pubkey, account: &AccountSharedData) -> bool {
+        let is_protected = |owner| {
+            chain
+                .cheater()
+                .is_none_or(|cheater| cheater.is_protected(address, owner))
+        };
+        match account.owner() {
+            _ if self.included.contains(address) => true,
+            _ if self.excluded.contains(address) => false,
+            &sysvar::ID => self.filter.exclude_sysvars != Some(true),
+            &feature::ID => self.filter.exclude_feature_gates != Some(true),
+            // The validators' own accounts would be stake that never votes on the chain that loads them.
+            owner if is_staking_program(owner) || is_protected(owner) => false,
+            owner if account.executable() || *owner == bpf_loader_upgradeable::ID => {
+                self.filter.include_program_accounts == Some(true)
+            }
+            _ => true,
+        }
+    }
+
+    fn encode(&self, address: &Pubkey, account: &AccountSharedData, line: &mut Vec<u8>) -> io::Result<()> {
+        let parse = || encode_account(&*self.bank, (address, account), UiAccountEncoding::JsonParsed).ok();
+        let parsed = self.is_parsed.then(parse).flatten().map(|shown| shown.data);
+        let entry = Entry {
+            lamports: account.lamports(),
+            owner: Base58(account.owner()),
+            executable: account.executable(),
+            rent_epoch: account.rent_epoch(),
+            data: Base64(account.data()),
+            parsed_data: parsed.filter(|data| matches!(data, UiAccountData::Json(_))),
+        };
+        write!(line, "\"{address}\":")?;
+        Ok(serde_json::to_writer(line, &entry)?)
+    }
+}
+
 fn addresses(texts: Option<&Vec<String>>) -> Result<BTreeSet<Pubkey>, RpcError> {
     texts.into_iter().flatten().map(|text| address(text)).collect()
 }
@@ -61,62 +165,10 @@ pub(in crate::methods) fn export_snapshot(
     mut params: Params,
     text: &mut Writer,
 ) -> Result<(), RpcError> {
-    let cheater = cheater(chain)?;
+    cheater(chain)?;
     params.arity(0, 1)?;
-    let config: Config = params.config(0)?;
-    if config.scope.is_some_and(|scope| scope != "network") {
-        return Err(RpcError::invalid_params(
-            "Invalid params: only the scope \"network\" is supported",
-        ));
-    }
-    let filter = config.filter.unwrap_or_default();
-    let included = addresses(filter.include_accounts.as_ref())?;
-    let excluded = addresses(filter.exclude_accounts.as_ref())?;
-    let is_wanted = |address: &Pubkey, account: &AccountSharedData| match *account.owner() {
-        _ if included.contains(address) => true,
-        _ if excluded.contains(address) => false,
-        sysvar::ID => filter.exclude_sysvars != Some(true),
-        feature::ID => filter.exclude_feature_gates != Some(true),
-        // The validators' own accounts would be stake that never votes on the chain that loads them.
-        owner if is_staking_program(&owner) || cheater.is_protected(address, &owner) => false,
-        owner if account.executable() || owner == bpf_loader_upgradeable::ID => {
-            filter.include_program_accounts == Some(true)
-        }
-        _ => true,
-    };
-    let (after, mut room) = match config.page {
-        Some(page) => (optional_address(page.after)?, page.bytes),
-        None => (None, usize::MAX),
-    };
-    let bank = chain.bank(newest(chain));
-    let entry = |address: &Pubkey, account: &AccountSharedData| {
-        let parse = || encode_account(&*bank, (address, account), UiAccountEncoding::JsonParsed).ok();
-        let parsed = (config.include_parsed_accounts == Some(true))
-            .then(parse)
-            .flatten()
-            .map(|shown| shown.data);
-        json!({
-            "lamports": account.lamports(),
-            "owner": account.owner().to_string(),
-            "executable": account.executable(),
-            "rentEpoch": account.rent_epoch(),
-            "data": BASE64_STANDARD.encode(account.data()),
-            "parsedData": parsed.filter(|data| matches!(data, UiAccountData::Json(_))),
-        })
-    };
-    write_with_context(chain, bank.slot().get(), text, |text| {
-        let mut written = text.raw("{");
-        let mut separator = "";
-        bank.accounts(&mut |address, account| {
-            if written.is_ok() && Some(*address) > after && is_wanted(address, account) {
-                room = room.saturating_sub(ENTRY_BYTES + account.data().len());
-                written = text
-                    .raw(&format!("{separator}\"{address}\":"))
-                    .and_then(|()| text.json(&entry(address, account)));
-                separator = ",";
-            }
-            written.is_ok() && room > 0
-        });
-        written.and_then(|()| text.raw("}"))
+    let export = Export::new(chain, params.config(0)?)?;
+    write_with_context(chain, export.bank.slot().get(), text, |text| {
+        export.write(chain, text).map_err(|_| RpcError::over_budget())
     })
 }

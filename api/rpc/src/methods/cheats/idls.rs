@@ -21,7 +21,7 @@ pub(in crate::methods) fn register_idl(chain: &dyn Chain, mut params: Params) ->
     let slot = params.take::<Option<u64>>(1)?.unwrap_or(bank.slot().get());
     let mut versions = Versions::of(&*bank, &program);
     versions.insert(slot, idl);
-    apply(chain, &[], vec![versions.store(&*bank, &program, slot)?])
+    apply(chain, vec![versions.store(&*bank, &program, slot)?])
 }
 
 /// `surfnet_getActiveIdl`

@@ -5,17 +5,17 @@
 //! although its cheat may still land after a recovery. `resetNetwork` hides the blocks before it.
 
 pub(super) mod address_history;
+pub(crate) mod batch;
 pub(super) mod clone;
 pub(super) mod confidential;
-mod export;
+pub(crate) mod export;
 pub(super) mod idls;
 pub(super) mod profiles;
-pub(super) mod signatures;
+pub(crate) mod signatures;
 pub(super) mod source;
 pub(crate) mod switches;
 mod time;
 
-pub(super) use export::export_snapshot;
 pub(super) use time::{pause_clock, resume_clock, time_travel};
 
 use super::{send::newest, with_context};
@@ -94,11 +94,14 @@ fn fetch_changed(chain: &dyn Chain, address: Pubkey, sets_balance: bool) -> Resu
         .fetch(chain, Origin::Local)
 }
 
-/// Applies cheats on top of a fork's copies of the accounts that they read.
-fn apply(chain: &dyn Chain, read: &[Pubkey], cheats: Vec<Cheat>) -> Result<Value, RpcError> {
-    let cheater = cheater(chain)?;
-    fetch(chain, read)?;
-    cheater.apply(cheats)?;
+/// Applies cheats together, and responds once reads show them.
+pub(crate) fn apply(chain: &dyn Chain, cheats: Vec<Cheat>) -> Result<Value, RpcError> {
+    cheater(chain)?.apply(cheats)?;
+    applied(chain)
+}
+
+/// The response to a write that has landed.
+fn applied(chain: &dyn Chain) -> Result<Value, RpcError> {
     with_context(chain, chain.bank(Commitment::Finalized).slot().get(), Value::Null)
 }
 
@@ -140,7 +143,7 @@ fn rent_epoch(number: &serde_json::Number) -> Result<u64, RpcError> {
 }
 
 /// `surfnet_setAccount`
-pub(super) fn set_account(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(super) fn set_account(chain: &dyn Chain, mut params: Params) -> Result<Vec<Cheat>, RpcError> {
     cheater(chain)?;
     params.arity(2, 2)?;
     let address = take_address(&mut params, 0)?;
@@ -153,12 +156,12 @@ pub(super) fn set_account(chain: &dyn Chain, mut params: Params) -> Result<Value
         rent_epoch: update.rent_epoch.as_ref().map(rent_epoch).transpose()?,
     };
     if let (sysvar::clock::ID, Some(data)) = (address, &change.data) {
-        return apply(chain, &[], time::with_hold(chain, time::set_clock(chain, data)?));
+        return Ok(time::with_hold(chain, time::set_clock(chain, data)?));
     }
     if !change.is_whole() {
         fetch_changed(chain, address, change.lamports.is_some())?;
     }
-    apply(chain, &[], vec![Cheat::PutAccount { address, change }])
+    Ok(vec![Cheat::PutAccount { address, change }])
 }
 
 #[derive(Deserialize)]
@@ -173,7 +176,7 @@ struct TokenUpdate {
 }
 
 /// `surfnet_setTokenAccount`
-pub(super) fn set_token_account(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(super) fn set_token_account(chain: &dyn Chain, mut params: Params) -> Result<Vec<Cheat>, RpcError> {
     cheater(chain)?;
     params.arity(3, 4)?;
     let owner = take_address(&mut params, 0)?;
@@ -202,16 +205,13 @@ pub(super) fn set_token_account(chain: &dyn Chain, mut params: Params) -> Result
         token::associated_address(&owner, &mint, &program),
         change.amount.is_some(),
     )?;
-    apply(
-        chain,
-        &[mint],
-        vec![Cheat::SetTokenAccount {
-            owner,
-            mint,
-            program,
-            change,
-        }],
-    )
+    fetch(chain, &[mint])?;
+    Ok(vec![Cheat::SetTokenAccount {
+        owner,
+        mint,
+        program,
+        change,
+    }])
 }
 
 #[derive(Default, Deserialize)]
@@ -221,7 +221,7 @@ struct ResetConfig {
 }
 
 /// `surfnet_resetAccount`
-pub(super) fn reset_account(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(super) fn reset_account(chain: &dyn Chain, mut params: Params) -> Result<Vec<Cheat>, RpcError> {
     let cheater = cheater(chain)?;
     params.arity(1, 2)?;
     let address = take_address(&mut params, 0)?;
@@ -237,7 +237,7 @@ pub(super) fn reset_account(chain: &dyn Chain, mut params: Params) -> Result<Val
         return Err(RpcError::too_many(RESETS_MAX));
     }
     forget(chain, Selection::new(address, includes_owned))?;
-    apply(chain, &[], cheats)
+    Ok(cheats)
 }
 
 /// Makes the next import of an account, and of its program data, ask the fork's source again.
@@ -253,36 +253,30 @@ fn forget(chain: &dyn Chain, selection: Selection) -> Result<(), RpcError> {
 }
 
 /// `surfnet_writeProgram`
-pub(super) fn write_program(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(super) fn write_program(chain: &dyn Chain, mut params: Params) -> Result<Vec<Cheat>, RpcError> {
     cheater(chain)?;
     params.arity(3, 4)?;
     let program = take_address(&mut params, 0)?;
     let bytes = hex(params.take::<String>(1)?)?;
     let offset = params.take(2)?;
     let authority = optional_address(params.take(3)?)?;
-    apply(
-        chain,
-        &[program],
-        vec![Cheat::WriteProgram {
-            program,
-            offset,
-            bytes,
-            authority,
-        }],
-    )
+    fetch(chain, &[program])?;
+    Ok(vec![Cheat::WriteProgram {
+        program,
+        offset,
+        bytes,
+        authority,
+    }])
 }
 
 /// `surfnet_setProgramAuthority`
-pub(super) fn set_program_authority(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(super) fn set_program_authority(chain: &dyn Chain, mut params: Params) -> Result<Vec<Cheat>, RpcError> {
     cheater(chain)?;
     params.arity(1, 2)?;
     let program = take_address(&mut params, 0)?;
     let authority = optional_address(params.take(1)?)?;
-    apply(
-        chain,
-        &[program],
-        vec![Cheat::SetProgramAuthority { program, authority }],
-    )
+    fetch(chain, &[program])?;
+    Ok(vec![Cheat::SetProgramAuthority { program, authority }])
 }
 
 #[derive(Default, Deserialize)]
@@ -299,7 +293,7 @@ pub(super) fn activate_feature(chain: &dyn Chain, mut params: Params) -> Result<
         .gate_address(&params.take::<String>(0)?)
         .map_err(RpcError::invalid_params)?;
     let ActivationConfig { travel } = params.config(1)?;
-    apply(chain, &[], vec![Cheat::ActivateFeature { gate, travel }])
+    apply(chain, vec![Cheat::ActivateFeature { gate, travel }])
 }
 
 /// `surfnet_resetNetwork`
@@ -314,7 +308,7 @@ pub(super) fn reset_network(chain: &dyn Chain, mut params: Params) -> Result<Val
     for group in groups {
         cheater.apply(group)?;
     }
-    apply(chain, &[], last)
+    apply(chain, last)
 }
 
 /// `surfnet_getSurfnetInfo`. Anchor waits until no runbook is unfinished, so the start of the cluster counts as one.

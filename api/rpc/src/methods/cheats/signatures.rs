@@ -17,7 +17,7 @@ const DEFAULT_LIMIT: usize = 50;
 const BLOCKS_MAX: usize = 18_000;
 
 /// Whether Surfpool would have a transaction too. It has no votes, and its cheats are not transactions.
-fn is_from_client(executed: &ExecutedTransaction) -> bool {
+pub(crate) fn is_from_client(executed: &ExecutedTransaction) -> bool {
     let transaction = &executed.transaction;
     !is_simple_vote(transaction) && !sundog_cheats::is_cheat(transaction)
 }

@@ -24,7 +24,9 @@ enum Step {
         is_abandoned: bool,
     },
     /// The oldest unrooted block becomes the root.
-    Root { is_written: bool },
+    Root {
+        is_written: bool,
+    },
     Build,
     /// A build that is abandoned at once.
     Interrupt,
@@ -33,8 +35,16 @@ enum Step {
 }
 
 fn token_account(program: usize, [mint, owner]: [usize; 2], delegate: Option<usize>, amount: u64) -> Account {
-    let delegate = delegate.map_or([0; 36].to_vec(), |field| [&[1, 0, 0, 0], FIELDS[field].as_ref()].concat());
-    let mut data = [FIELDS[mint].as_ref(), FIELDS[owner].as_ref(), &amount.to_le_bytes(), &delegate].concat();
+    let delegate = delegate.map_or([0; 36].to_vec(), |field| {
+        [&[1, 0, 0, 0], FIELDS[field].as_ref()].concat()
+    });
+    let mut data = [
+        FIELDS[mint].as_ref(),
+        FIELDS[owner].as_ref(),
+        &amount.to_le_bytes(),
+        &delegate,
+    ]
+    .concat();
     data.resize(165, 0);
     Account {
         lamports: 1 + amount,
@@ -45,7 +55,12 @@ fn token_account(program: usize, [mint, owner]: [usize; 2], delegate: Option<usi
 }
 
 fn any_account() -> impl Strategy<Value = AccountSharedData> {
-    let token = (0..3_usize, [0..2_usize, 0..2_usize], prop::option::of(0..2_usize), 0..9_u64);
+    let token = (
+        0..3_usize,
+        [0..2_usize, 0..2_usize],
+        prop::option::of(0..2_usize),
+        0..9_u64,
+    );
     (token, 0..6_usize, 0..5).prop_map(|((program, fields, delegate, amount), size, closed)| {
         let mut account = token_account(program, fields, delegate, amount);
         account.data.truncate(SIZES[size.min(2)]);
@@ -80,7 +95,10 @@ fn write_root(bank: &Bank) {
 }
 
 fn restart(bank: &Bank) -> Arc<Bank> {
-    Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(bank.rooted_accounts().store())))).unwrap()
+    Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(
+        bank.rooted_accounts().store(),
+    ))))
+    .unwrap()
 }
 
 /// The root of a new chain. Its genesis has accounts of the loaders, which only a build adds to the index.
@@ -110,7 +128,11 @@ fn check(bank: &Bank) {
         assert_eq!(found, Vec::from_iter(expected.cloned()), "{search:?}");
     }
 
-    for measure in [Measure::Lamports, Measure::Tokens(FIELDS[0]), Measure::Tokens(FIELDS[1])] {
+    for measure in [
+        Measure::Lamports,
+        Measure::Tokens(FIELDS[0]),
+        Measure::Tokens(FIELDS[1]),
+    ] {
         let mut ranks = Vec::from_iter(all.iter().filter_map(|(key, account)| measure.rank(key, account)));
         ranks.sort_by(|one, other| other.cmp(one));
         ranks.truncate(3);
@@ -165,7 +187,9 @@ fn an_index_outlives_a_restart_only_if_it_was_complete_as_of_the_stored_root() {
     // An earlier release moves the root, and leaves the index as it is.
     let third = block(&second, [(100, token_account(0, [0, 0], None, 1).into())]);
     let mut batch = third.root_batch();
-    batch.writes.retain(|write| !matches!(write, sundog_types::store::Write::Put(Space::Addresses, ..)));
+    batch
+        .writes
+        .retain(|write| !matches!(write, sundog_types::store::Write::Put(Space::Addresses, ..)));
     third.rooted_accounts().store().commit(&batch, true).unwrap();
     let restarted = restart(&third);
     assert!(!restarted.has_index());
@@ -185,7 +209,10 @@ fn a_search_reads_only_what_it_finds_and_a_closed_account_leaves_no_row() {
     let addresses = || root.rooted_accounts().addresses(&search, &[]);
     assert_eq!(addresses(), Some(vec![address(101), address(102)]));
 
-    write_root(&block(&created, [(101, AccountSharedData::default()), (102, owned_by(0))]));
+    write_root(&block(
+        &created,
+        [(101, AccountSharedData::default()), (102, owned_by(0))],
+    ));
     assert_eq!(addresses(), Some(Vec::new()));
 }
 

@@ -2,7 +2,8 @@
 
 use super::{Case, confirmed, length};
 use crate::api::workload::{
-    FEW, HOLDERS, MINT_BYTES, NONCE_BYTES, PROGRAM_ACCOUNT_BYTES, PROGRAM_ACCOUNTS, TOKEN, TOKEN_ACCOUNT_BYTES, Workload,
+    FEW, HOLDERS, MINT_BYTES, NONCE_BYTES, PROGRAM_ACCOUNT_BYTES, PROGRAM_ACCOUNTS, TOKEN, TOKEN_ACCOUNT_BYTES,
+    Workload,
 };
 use serde_json::{Value, json};
 use solana_sdk_ids::system_program;
@@ -13,7 +14,10 @@ const MINT_OFFSET: usize = 0;
 const OWNER_OFFSET: usize = 32;
 
 pub(super) fn cases() -> Vec<Case> {
-    [by_address(), by_program(), by_token_field()].into_iter().flatten().collect()
+    [by_address(), by_program(), by_token_field()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn by_address() -> Vec<Case> {

@@ -31,7 +31,10 @@ const PROGRAM_BYTES: u64 = 500_000;
 const EXPORTED_ACCOUNTS_MAX: u64 = 200_000;
 
 pub(super) fn cases() -> Vec<Case> {
-    [reads(), accounts(), programs(), settings(), chain()].into_iter().flatten().collect()
+    [reads(), accounts(), programs(), settings(), chain()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn is_done(result: &Value) -> bool {
@@ -40,7 +43,9 @@ fn is_done(result: &Value) -> bool {
 
 fn reads() -> Vec<Case> {
     vec![
-        Case::bare("surfnet_getSurfnetInfo", |result| result["value"]["runbookExecutions"].is_array()),
+        Case::bare("surfnet_getSurfnetInfo", |result| {
+            result["value"]["runbookExecutions"].is_array()
+        }),
         Case::new("surfnet_exportSnapshot", "per 1,000 accounts", |session, method| {
             let accounts = session.workload.accounts;
             if accounts > EXPORTED_ACCOUNTS_MAX {
@@ -79,10 +84,17 @@ fn accounts() -> Vec<Case> {
             let cost = session.repeat_with(&mut |client, chain, number| {
                 let numbers = number * BATCH..(number + 1) * BATCH;
                 let calls = Vec::from_iter(numbers.map(|number| funded(chain, "batch", number)));
-                ensure!(client.call_each(method, &calls)? == [true; BATCH as usize], "a call failed");
+                ensure!(
+                    client.call_each(method, &calls)? == [true; BATCH as usize],
+                    "a call failed"
+                );
                 Ok(())
             })?;
-            has_lamports(session, &session.workload.address("batch", 2 * BATCH - 1), WALLET_LAMPORTS)?;
+            has_lamports(
+                session,
+                &session.workload.address("batch", 2 * BATCH - 1),
+                WALLET_LAMPORTS,
+            )?;
             Ok(cost.per(1, BATCH as usize))
         }),
         Case::new("surfnet_setTokenAccount", "", |session, method| {
@@ -91,13 +103,20 @@ fn accounts() -> Vec<Case> {
             let cost = write(session, method, &|_, number| json!([owner, mint, {"amount": number}]))?;
 
             let config = json!({"commitment": "confirmed", "encoding": "base64"});
-            let held = session.call("getTokenAccountsByOwner", &json!([owner, {"programId": TOKEN.to_string()}, config]))?;
-            check(&held, &|held| held["value"][0]["account"]["space"] == TOKEN_ACCOUNT_BYTES)?;
+            let held = session.call(
+                "getTokenAccountsByOwner",
+                &json!([owner, {"programId": TOKEN.to_string()}, config]),
+            )?;
+            check(&held, &|held| {
+                held["value"][0]["account"]["space"] == TOKEN_ACCOUNT_BYTES
+            })?;
             Ok(cost)
         }),
         Case::new("surfnet_resetAccount", "", |session, method| {
             session.call(SET_ACCOUNT, &funded(&session.workload, "reset", 1))?;
-            let cost = write(session, method, &|chain, number| json!([chain.address("reset", number).to_string()]))?;
+            let cost = write(session, method, &|chain, number| {
+                json!([chain.address("reset", number).to_string()])
+            })?;
             has_lamports(session, &session.workload.address("reset", 1), 0)?;
             Ok(cost)
         }),
@@ -116,7 +135,9 @@ fn programs() -> Vec<Case> {
         }),
         Case::new("surfnet_setProgramAuthority", "", |session, method| {
             let program = small_program(session)?;
-            write(session, method, &|chain, number| json!([program, chain.address("authority", number).to_string()]))
+            write(session, method, &|chain, number| {
+                json!([program, chain.address("authority", number).to_string()])
+            })
         }),
         Case::new("surfnet_cloneProgramAccount", "", |session, method| {
             let copy = session.workload.address("copy", 0);
@@ -128,7 +149,9 @@ fn programs() -> Vec<Case> {
         Case::new("surfnet_getActiveIdl", "", |session, method| {
             session.call(REGISTER_IDL, &json!([idl(&session.workload), 0]))?;
             let params = json!([session.workload.program.to_string()]);
-            session.repeat(method, &params, &|result| result["value"]["metadata"]["name"] == "bench")
+            session.repeat(method, &params, &|result| {
+                result["value"]["metadata"]["name"] == "bench"
+            })
         }),
     ]
 }
@@ -189,7 +212,9 @@ fn chain() -> Vec<Case> {
         }),
         Case::new("surfnet_resetNetwork", "per 1,000 accounts", |session, method| {
             session.target.localnet()?;
-            let cost = session.meter.once(&mut || check(&session.call(method, &json!([]))?, &is_done))?;
+            let cost = session
+                .meter
+                .once(&mut || check(&session.call(method, &json!([]))?, &is_done))?;
             has_lamports(session, &session.workload.payer(), 0)?;
             Ok(cost.per(1_000, session.workload.accounts as usize))
         }),
@@ -198,7 +223,9 @@ fn chain() -> Vec<Case> {
 
 /// Measures a cheatcode whose parameters differ each time.
 fn write(session: &mut Session, method: &str, params: &dyn Fn(&Workload, u64) -> Value) -> anyhow::Result<Cost> {
-    session.repeat_with(&mut |client: &Client, chain, number| check(&client.call(method, &params(chain, number))?, &is_done))
+    session.repeat_with(&mut |client: &Client, chain, number| {
+        check(&client.call(method, &params(chain, number))?, &is_done)
+    })
 }
 
 fn funded(chain: &Workload, purpose: &str, number: u64) -> Value {
@@ -212,7 +239,10 @@ fn has_lamports(session: &Session, address: &Pubkey, lamports: u64) -> anyhow::R
 
 fn is_program(session: &Session, address: &Pubkey) -> anyhow::Result<()> {
     let account = session.target.client.account(address, Commitment::Confirmed)?;
-    ensure!(account.is_some_and(|account| account.owner == loader::ID), "the program was not written");
+    ensure!(
+        account.is_some_and(|account| account.owner == loader::ID),
+        "the program was not written"
+    );
     Ok(())
 }
 
@@ -220,7 +250,10 @@ fn is_program(session: &Session, address: &Pubkey) -> anyhow::Result<()> {
 fn small_program(session: &Session) -> anyhow::Result<String> {
     let program = session.workload.address("small", 0).to_string();
     let authority = session.workload.payer().to_string();
-    session.call(WRITE_PROGRAM, &json!([program, to_hex(crate::tps::swap::elf()), 0, authority]))?;
+    session.call(
+        WRITE_PROGRAM,
+        &json!([program, to_hex(crate::tps::swap::elf()), 0, authority]),
+    )?;
     Ok(program)
 }
 

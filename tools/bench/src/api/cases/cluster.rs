@@ -16,7 +16,9 @@ fn node() -> Vec<Case> {
         Case::bare("getVersion", |result| result["solana-core"].is_string()),
         Case::bare("getIdentity", |result| result["identity"].is_string()),
         Case::bare("getGenesisHash", Value::is_string),
-        Case::bare("getAgGenesisCert", |result| result.is_null() || result["block"].is_object()),
+        Case::bare("getAgGenesisCert", |result| {
+            result.is_null() || result["block"].is_object()
+        }),
         Case::bare("getClusterNodes", |result| result[0]["pubkey"].is_string()),
         Case::bare("getSlot", Value::is_u64),
         Case::bare("getBlockHeight", Value::is_u64),
@@ -26,7 +28,9 @@ fn node() -> Vec<Case> {
         Case::bare("getRecentPerformanceSamples", Value::is_array),
         Case::bare("getVoteAccounts", |result| result["current"].is_array()),
         Case::new("getHighestSnapshotSlot", "", |session, method| {
-            unless_too_young(session, method, &json!([]), NO_SNAPSHOT, &|result| result["full"].is_u64())
+            unless_too_young(session, method, &json!([]), NO_SNAPSHOT, &|result| {
+                result["full"].is_u64()
+            })
         }),
         Case::bare("sundog_getForks", Value::is_object),
         Case::bare("sundog_getTower", Value::is_object),
@@ -44,7 +48,14 @@ fn epochs() -> Vec<Case> {
             session.repeat(method, &json!([slot, 1_000]), &|result| length(result) == 1_000)
         }),
         Case::new("getLeaderSchedule", "per 1,000 slots", |session, method| {
-            let slots = |result: &Value| result.as_object().into_iter().flatten().map(|(_, led)| length(led)).sum();
+            let slots = |result: &Value| {
+                result
+                    .as_object()
+                    .into_iter()
+                    .flatten()
+                    .map(|(_, led)| length(led))
+                    .sum()
+            };
             let expected: usize = slots(&session.call(method, &json!([]))?);
             let cost = session.repeat(method, &json!([]), &|result| slots(result) > 0)?;
             Ok(cost.per(1_000, expected))
@@ -53,7 +64,9 @@ fn epochs() -> Vec<Case> {
         Case::bare("getInflationRate", |result| result["total"].is_number()),
         Case::new("getInflationReward", "", |session, method| {
             let params = json!([[session.workload.payer().to_string()]]);
-            unless_too_young(session, method, &params, BLOCK_NOT_AVAILABLE, &|result| *result == json!([null]))
+            unless_too_young(session, method, &params, BLOCK_NOT_AVAILABLE, &|result| {
+                *result == json!([null])
+            })
         }),
         Case::bare("getStakeMinimumDelegation", |result| result["value"].is_u64()),
     ]
@@ -64,7 +77,9 @@ fn fees() -> Vec<Case> {
         Case::bare("getLatestBlockhash", |result| result["value"]["blockhash"].is_string()),
         Case::new("isBlockhashValid", "", |session, method| {
             let blockhash = session.target.client.latest_blockhash()?.value.blockhash.to_string();
-            session.repeat(method, &json!([blockhash, confirmed()]), &|result| result["value"] == true)
+            session.repeat(method, &json!([blockhash, confirmed()]), &|result| {
+                result["value"] == true
+            })
         }),
         Case::new("getFeeForMessage", "", |session, method| {
             let to = session.workload.recipient;
@@ -103,8 +118,10 @@ fn unless_too_young(
     code: i64,
     is_right: &dyn Fn(&Value) -> bool,
 ) -> anyhow::Result<Cost> {
-    session.meter.repeat(&mut || match session.target.client.call(method, params) {
-        Err(error) if error.code() == Some(code) => Ok(()),
-        result => check(&result?, is_right),
-    })
+    session
+        .meter
+        .repeat(&mut || match session.target.client.call(method, params) {
+            Err(error) if error.code() == Some(code) => Ok(()),
+            result => check(&result?, is_right),
+        })
 }

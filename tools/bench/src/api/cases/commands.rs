@@ -34,7 +34,9 @@ pub(super) fn cases() -> Vec<Case> {
         }),
         Case::new("localnet --snapshot", PER_ACCOUNT, start_from_snapshot),
         Case::new("localnet --account-dir", "per 1,000 files", start_from_files),
-        Case::new("export to Parquet", PER_TRANSACTION, |session, _| export(session, "parquet")),
+        Case::new("export to Parquet", PER_TRANSACTION, |session, _| {
+            export(session, "parquet")
+        }),
         server("export to PostgreSQL", false),
         server("export to NATS", true),
         Case::new("light prove", "", |session, _| {
@@ -77,13 +79,20 @@ fn per_account(session: &Session, cost: Cost) -> Cost {
 fn run(session: &mut Session, words: &[&str]) -> anyhow::Result<(Cost, Vec<u8>)> {
     let localnet = session.target.localnet()?;
     let mut command = localnet.program();
-    command.args(words).current_dir(&localnet.layout.dir).stdin(Stdio::null());
+    command
+        .args(words)
+        .current_dir(&localnet.layout.dir)
+        .stdin(Stdio::null());
 
     let before = children::cpu_seconds();
     let mut stdout = Vec::new();
     let mut cost = session.meter.once(&mut || {
         let output = command.output()?;
-        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
+        ensure!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr).trim()
+        );
         stdout = output.stdout;
         Ok(())
     })?;
@@ -96,7 +105,10 @@ fn export_snapshot(session: &mut Session) -> anyhow::Result<Cost> {
     let (cost, _) = run(session, &["localnet", "--dir=.", "export-snapshot", SNAPSHOT])?;
     let text = fs::read_to_string(session.target.directory()?.join(SNAPSHOT))?;
     let accounts = text.matches("\"lamports\"").count() as u64;
-    ensure!(accounts >= session.workload.accounts, "the file has only {accounts} accounts");
+    ensure!(
+        accounts >= session.workload.accounts,
+        "the file has only {accounts} accounts"
+    );
     Ok(cost)
 }
 
@@ -127,7 +139,10 @@ fn start_from_files(session: &mut Session, _: &str) -> anyhow::Result<Cost> {
 fn start_another(session: &mut Session, flag: &str, path: &Path) -> anyhow::Result<Cost> {
     let mut localnet = OwnLocalnet::new(None)?;
     localnet.binary.clone_from(&session.target.localnet()?.binary);
-    let (cluster, cost) = start(&mut localnet, &["--validators=1", "--instant", flag, &path.to_string_lossy()])?;
+    let (cluster, cost) = start(
+        &mut localnet,
+        &["--validators=1", "--instant", flag, &path.to_string_lossy()],
+    )?;
     has_workload(session, &Client::new(&cluster.nodes[0].rpc))?;
     Ok(cost)
 }
@@ -166,7 +181,11 @@ fn export(session: &mut Session, destination: &str) -> anyhow::Result<Cost> {
 
 /// Saves or restores the localnet, which may replace its nodes' processes.
 fn order(session: &mut Session, verb: &str) -> anyhow::Result<Cost> {
-    let supervisor = session.target.localnet()?.pid().context("the localnet is not running")?;
+    let supervisor = session
+        .target
+        .localnet()?
+        .pid()
+        .context("the localnet is not running")?;
     let before = usage::cpu_seconds(supervisor);
     let earlier_nodes = session.target.pids.clone();
     let (mut cost, _) = run(session, &["localnet", "--dir=.", verb, "bench"])?;
@@ -220,5 +239,8 @@ fn archive(session: &mut Session, ledger: &Path) -> anyhow::Result<Cost> {
     ensure!(import.finish()?.bank.hash() == bank.hash(), "the imported bank differs");
 
     let used = usage::cpu_seconds(std::process::id()).zip(before);
-    Ok(Cost::once(used.map(|(after, before)| after - before), started.elapsed()))
+    Ok(Cost::once(
+        used.map(|(after, before)| after - before),
+        started.elapsed(),
+    ))
 }

@@ -12,7 +12,10 @@ use serde_json::{Value, json};
 const STATUSES: usize = 256;
 
 pub(super) fn cases() -> Vec<Case> {
-    [transactions(), addresses(), blocks(), proofs()].into_iter().flatten().collect()
+    [transactions(), addresses(), blocks(), proofs()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn transactions() -> Vec<Case> {
@@ -38,7 +41,9 @@ fn transactions() -> Vec<Case> {
         ),
         Case::new("getSignatureStatuses", "one recent", |session, method| {
             let signature = transfer(session)?;
-            session.repeat(method, &json!([[signature]]), &|result| result["value"][0]["slot"].is_u64())
+            session.repeat(method, &json!([[signature]]), &|result| {
+                result["value"][0]["slot"].is_u64()
+            })
         }),
         Case::new("getTransaction", "old", |session, method| {
             let signature = session.workload.history[0].clone();
@@ -109,7 +114,12 @@ fn addresses() -> Vec<Case> {
         Case::call(
             "getTransactionsForAddress",
             "the oldest 10 in full",
-            |chain| page(chain, json!({"limit": 10, "sortOrder": "asc", "transactionDetails": "full"})),
+            |chain| {
+                page(
+                    chain,
+                    json!({"limit": 10, "sortOrder": "asc", "transactionDetails": "full"}),
+                )
+            },
             has_ten,
         ),
     ]
@@ -171,7 +181,9 @@ fn proofs() -> Vec<Case> {
             // A proof needs the votes for its block, which later blocks hold.
             let mut exists = || Ok(!session.call(method, &params)?.is_null());
             sender::wait_until("there was no proof", &mut exists)?;
-            session.repeat(method, &params, &|result| result.is_string() || result["proof"].is_string())
+            session.repeat(method, &params, &|result| {
+                result.is_string() || result["proof"].is_string()
+            })
         })
     };
     vec![
@@ -203,7 +215,9 @@ fn transfer(session: &mut Session) -> anyhow::Result<String> {
 
 fn read_transaction(session: &Session, method: &str, signature: &str) -> anyhow::Result<Cost> {
     let params = json!([signature, {"commitment": "confirmed", "encoding": "json"}]);
-    session.repeat(method, &params, &|result| result["transaction"]["signatures"][0] == signature)
+    session.repeat(method, &params, &|result| {
+        result["transaction"]["signatures"][0] == signature
+    })
 }
 
 fn block(slot: u64, encoding: &str) -> Value {

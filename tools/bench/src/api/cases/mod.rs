@@ -53,12 +53,7 @@ impl Case {
     }
 
     /// A call that needs nothing but the workload.
-    fn call(
-        method: &str,
-        variant: &'static str,
-        params: fn(&Workload) -> Value,
-        is_right: fn(&Value) -> bool,
-    ) -> Self {
+    fn call(method: &str, variant: &'static str, params: fn(&Workload) -> Value, is_right: fn(&Value) -> bool) -> Self {
         Self::new(method, variant, move |session, method| {
             session.repeat(method, &params(&session.workload), &is_right)
         })
@@ -89,8 +84,7 @@ impl Session {
 
     /// Measures the same call again and again.
     fn repeat(&self, method: &str, params: &Value, is_right: &dyn Fn(&Value) -> bool) -> anyhow::Result<Cost> {
-        self.meter
-            .repeat(&mut || check(&self.call(method, params)?, is_right))
+        self.meter.repeat(&mut || check(&self.call(method, params)?, is_right))
     }
 
     /// Measures an operation that differs each time. It also gets the number of its repetition.

@@ -70,7 +70,11 @@ fn bundles() -> Vec<Case> {
             |id| json!([[id]]),
             |result| result["value"][0]["status"] == "Landed",
         ),
-        of_bundle("sundog_getBundle", |id| json!([id]), |result| result["status"] == "Landed"),
+        of_bundle(
+            "sundog_getBundle",
+            |id| json!([id]),
+            |result| result["status"] == "Landed",
+        ),
     ]
 }
 

@@ -115,7 +115,11 @@ fn replays() -> Vec<Case> {
             },
             is_account,
         ),
-        subscribe("transactions", |_, request| request.transactions = everything(), is_transaction),
+        subscribe(
+            "transactions",
+            |_, request| request.transactions = everything(),
+            is_transaction,
+        ),
         subscribe(
             "transactions, with 1,000 addresses",
             |chain, request| {
@@ -146,7 +150,11 @@ fn replays() -> Vec<Case> {
             |_, request| request.slots = everything(),
             |update| matches!(update, UpdateOneof::Slot(_)),
         ),
-        subscribe("block metas", |_, _| {}, |update| matches!(update, UpdateOneof::BlockMeta(_))),
+        subscribe(
+            "block metas",
+            |_, _| {},
+            |update| matches!(update, UpdateOneof::BlockMeta(_)),
+        ),
     ]
 }
 
@@ -183,7 +191,11 @@ fn connect(session: &Session) -> anyhow::Result<(Runtime, Geyser)> {
 }
 
 /// The cost of a replay, for every 1,000 accounts that its blocks created.
-fn replay(session: &Session, mut request: SubscribeRequest, is_wanted: fn(&UpdateOneof) -> bool) -> anyhow::Result<Cost> {
+fn replay(
+    session: &Session,
+    mut request: SubscribeRequest,
+    is_wanted: fn(&UpdateOneof) -> bool,
+) -> anyhow::Result<Cost> {
     let (runtime, mut geyser) = connect(session)?;
     let last_slot = slot_of(&session.target.client, &session.workload.history[TRANSFERS])?;
     request.from_slot = Some(session.workload.busy_slot);

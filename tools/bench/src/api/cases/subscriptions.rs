@@ -22,7 +22,13 @@ pub(super) fn cases() -> Vec<Case> {
             for number in 0..IDLE {
                 socket.call(method, &idle(&session.workload.address("idle", number)))?;
             }
-            listen(session, socket, method, &wanted(&recipient(&session.workload)), is_right)
+            listen(
+                session,
+                socket,
+                method,
+                &wanted(&recipient(&session.workload)),
+                is_right,
+            )
         })
     };
     let unkeyed = |method: &str, is_right: fn(&Value) -> bool| {
@@ -31,8 +37,12 @@ pub(super) fn cases() -> Vec<Case> {
         })
     };
     vec![
-        keyed("accountSubscribe", account, account, |result| result["value"]["lamports"].is_u64()),
-        keyed("logsSubscribe", logs, logs, |result| length(&result["value"]["logs"]) == 2),
+        keyed("accountSubscribe", account, account, |result| {
+            result["value"]["lamports"].is_u64()
+        }),
+        keyed("logsSubscribe", logs, logs, |result| {
+            length(&result["value"]["logs"]) == 2
+        }),
         keyed("blockSubscribe", block, block, |result| {
             length(&result["value"]["block"]["transactions"]) == 1
         }),
@@ -46,7 +56,10 @@ pub(super) fn cases() -> Vec<Case> {
         Case::new("signatureSubscribe", "subscribe and unsubscribe", |session, method| {
             let mut socket = Socket::open(&session.target)?;
             session.repeat_with(&mut |_, chain, number| {
-                let id = socket.call(method, &json!([chain.unknown_signature(number).to_string(), confirmed()]))?;
+                let id = socket.call(
+                    method,
+                    &json!([chain.unknown_signature(number).to_string(), confirmed()]),
+                )?;
                 unsubscribe(&mut socket, method, id)
             })
         }),
@@ -55,7 +68,10 @@ pub(super) fn cases() -> Vec<Case> {
         unkeyed("rootSubscribe", Value::is_u64),
         Case::new("voteSubscribe", "a transfer", |session, method| {
             // Under Alpenglow, votes are not transactions, and nobody is notified of them.
-            if session.call("getAgGenesisCert", &json!([])).is_ok_and(|certificate| !certificate.is_null()) {
+            if session
+                .call("getAgGenesisCert", &json!([]))
+                .is_ok_and(|certificate| !certificate.is_null())
+            {
                 return Err(crate::api::target::NotServed.into());
             }
             let socket = Socket::open(&session.target)?;
@@ -94,7 +110,8 @@ fn listen(
 ) -> anyhow::Result<Cost> {
     let id = socket.call(method, params)?;
     let to = recipient(&session.workload);
-    let cost = session.repeat_with(&mut |client, chain, _| sender::land(client, &chain.sender.transfer(client, &to)?))?;
+    let cost =
+        session.repeat_with(&mut |client, chain, _| sender::land(client, &chain.sender.transfer(client, &to)?))?;
 
     socket.wait_for(&is_right)?;
     unsubscribe(&mut socket, method, id)?;

@@ -1,31 +1,29 @@
 //! Cheatcodes from the command line. They are the RPC calls that a test would make.
 
 use crate::query::member;
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde_json::{Value, json};
 use std::{
-    collections::BTreeMap,
+    cell::Cell,
+    fs::File,
+    io,
     path::{Path, PathBuf},
     time::Duration,
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
-use sundog_client::{Client, WithContext};
+use sundog_client::Client;
 use sundog_console::{Layout, nodes::Nodes};
 use sundog_localnet::genesis::accounts::program;
 use sundog_reports::queries::{features::GateState, query};
 use sundog_runtime::genesis::check_program;
 use sundog_scenario::Cheating;
-use sundog_storage::files;
+use sundog_storage::{disk, files};
 use sundog_terminal::{invocation::meant, progress, say, tell};
 use sundog_types::Pubkey;
 
 /// A node reports a halted cluster long before this.
 const TIMEOUT: Duration = Duration::from_secs(900);
-/// The account data in one response of an export. With the largest account on top, it fits a node's memory budget.
-const PAGE_BYTES: usize = 16 << 20;
-/// How often an export of several pages is read before it gives up.
-const READINGS_MAX: usize = 4;
 
 /// Arguments of `sundog localnet export-snapshot`.
 #[derive(Args)]
@@ -190,85 +188,25 @@ fn call_of(cheat: Cheat) -> anyhow::Result<(&'static str, Value)> {
 /// Writes the chain's accounts to a file for `--snapshot`.
 pub(crate) fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
     let client = client(layout)?;
-    let filter = json!({"includeProgramAccounts": args.programs, "excludeSysvars": true, "excludeFeatureGates": true});
-    let spinner = progress::Spinner::start("reading the accounts");
-    let accounts = settled(|after| {
-        let config =
-            json!({"filter": filter, "page": {"after": after.map(|key| key.to_string()), "bytes": PAGE_BYTES}});
-        let page: WithContext<Accounts> = client.request("surfnet_exportSnapshot", &json!([config]))?;
-        Ok(page.value)
-    })?;
-    files::write_json(&meant(&args.file), &accounts)?;
-    drop(spinner);
+    let path = meant(&args.file);
+    let accounts = Cell::new(0);
+    let download = |file: &mut File| {
+        accounts.set(client.export_accounts(args.programs, file).map_err(io::Error::other)?);
+        Ok(())
+    };
+    let written = progress::during("reading the accounts", || disk::replace(&path, &download));
+    written.with_context(|| format!("cannot export to {}", args.file.display()))?;
     say(format_args!(
         "wrote {} accounts to {}; load them with --snapshot",
-        accounts.len(),
+        accounts.get(),
         args.file.display()
     ));
     Ok(())
 }
 
-/// Accounts by address, in the JSON of a snapshot.
-type Accounts = BTreeMap<String, Value>;
-
-/// Reads all pages, and returns their accounts and how many pages had any.
-fn read_pages(page: &mut impl FnMut(Option<Pubkey>) -> anyhow::Result<Accounts>) -> anyhow::Result<(Accounts, usize)> {
-    let mut accounts = Accounts::new();
-    let mut pages = 0;
-    let mut after = None;
-    loop {
-        let found = page(after)?;
-        let last = found.keys().filter_map(|key| key.parse().ok()).max();
-        // An empty page ends the list, and so does one that makes no progress.
-        if last <= after {
-            return Ok((accounts, pages));
-        }
-        after = last;
-        pages += 1;
-        accounts.extend(found);
-    }
-}
-
-/// The accounts of one moment. Pages come from different blocks, so several count only once two readings agree.
-fn settled(mut page: impl FnMut(Option<Pubkey>) -> anyhow::Result<Accounts>) -> anyhow::Result<Accounts> {
-    let mut earlier = None;
-    for _ in 0..READINGS_MAX {
-        let (accounts, pages) = read_pages(&mut page)?;
-        if pages <= 1 || earlier.as_ref() == Some(&accounts) {
-            return Ok(accounts);
-        }
-        earlier = Some(accounts);
-    }
-    bail!("the accounts keep changing while they are exported; stop the programs that send transactions, and try again")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// Exports two pages. Each request first moves a lamport between them, until `transfers` are made.
-    fn export_during(transfers: u64) -> anyhow::Result<Vec<Value>> {
-        let keys = [1, 2].map(|byte| Pubkey::new_from_array([byte; 32]));
-        let mut moved = 0;
-        let accounts = settled(|after| {
-            moved = transfers.min(moved + 1);
-            let next = keys
-                .into_iter()
-                .zip([100 - moved, moved])
-                .find(|(key, _)| Some(*key) > after);
-            Ok(next
-                .map(|(key, lamports)| (key.to_string(), json!(lamports)))
-                .into_iter()
-                .collect())
-        })?;
-        Ok(accounts.into_values().collect())
-    }
-
-    #[test]
-    fn an_export_in_pages_shows_one_moment_or_fails() {
-        assert_eq!(export_during(2).expect("the chain comes to rest"), [98, 2]);
-        assert!(export_during(99).is_err_and(|why| why.to_string().contains("keep changing")));
-    }
 
     #[test]
     fn a_text_file_is_refused_as_a_program_but_any_bytes_can_patch_one() {

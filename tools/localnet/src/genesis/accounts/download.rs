@@ -1,7 +1,7 @@
 //! Downloads accounts in batches, each account once.
 
 use super::{
-    ACCOUNT_BYTES_MAX, dump,
+    ACCOUNT_BYTES_MAX,
     remote::{Failure, Recovery, Remote},
 };
 use anyhow::{anyhow, ensure};
@@ -10,6 +10,7 @@ use solana_account::Account;
 use solana_address::Address;
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_runtime::genesis::MAX_FIRST_SLOT;
+use sundog_storage::account_files;
 
 /// The most accounts that public clusters return in one response.
 pub(crate) const BATCH_MAX: usize = 100;
@@ -132,9 +133,9 @@ pub(crate) fn decode_remote(value: Value) -> Result<Account, String> {
     if !matches!(value["data"][1].as_str(), Some("base64" | "base64+zstd")) {
         return Err("its data is not in base64; use another --url".to_owned());
     }
-    let account = dump::decode(value)?;
+    let account = account_files::decode(value)?;
     if account.data.len() > ACCOUNT_BYTES_MAX {
-        return Err(dump::too_large());
+        return Err(account_files::too_large());
     }
     Ok(account)
 }

@@ -3,17 +3,14 @@
 mod brought;
 mod clone;
 mod download;
-mod dump;
 mod endpoint;
 mod fork;
 mod lookup_table;
 pub mod program;
 mod remote;
-mod snapshot;
 mod wallet;
 
 pub(crate) use brought::Brought;
-pub use dump::decode;
 pub(crate) use fork::CACHE_ONLY;
 pub use fork::Fork;
 pub(crate) use fork::GateDoubt;
@@ -42,6 +39,7 @@ use sundog_runtime::{
     bank::missing_syscalls,
     genesis::{GenesisConfig, deployed_in_slot_zero, program_accounts},
 };
+use sundog_storage::account_files::{self, snapshot};
 use sundog_terminal::{invocation::meant, tell};
 use sundog_types::Sol;
 
@@ -101,7 +99,7 @@ impl AccountArgs {
     pub fn read(&self) -> anyhow::Result<Brought> {
         let mut accounts = BTreeMap::new();
         for file in &self.snapshots {
-            accounts.extend(snapshot::read(&meant(file)).context(Problem::invalid("--snapshot", ""))?);
+            accounts.append(&mut snapshot::read(&meant(file)).context(Problem::invalid("--snapshot", ""))?);
         }
         for directory in &self.directories {
             accounts.extend(dumps_in(&meant(directory)).context(Problem::invalid("--account-dir", ""))?);
@@ -384,7 +382,7 @@ fn named(file: &str) -> PathBuf {
 fn dumped(given: &str, file: &str) -> anyhow::Result<(Address, Account)> {
     let path = named(file);
     let fixture = meant(&Path::new(FIXTURES).join(file.trim_end()));
-    let (own, account) = dump::read(if !path.exists() && fixture.exists() {
+    let (own, account) = account_files::read(if !path.exists() && fixture.exists() {
         &fixture
     } else {
         &path
@@ -414,7 +412,7 @@ fn dumps_in(directory: &Path) -> anyhow::Result<Vec<(Address, Account)>> {
     // The order of a directory differs between machines.
     files.sort_unstable();
     let account = |path: &PathBuf| {
-        let (address, account) = dump::read(path)?;
+        let (address, account) = account_files::read(path)?;
         let address = address.ok_or_else(|| anyhow!("{} has no address in `pubkey`; add one", path.display()))?;
         Ok((address, account))
     };

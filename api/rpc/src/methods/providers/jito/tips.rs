@@ -2,15 +2,11 @@
 
 use super::engine;
 use crate::{
-    block_engine::BlockEngine,
-    chain::{AddressWindow, Chain},
-    commitment::Commitment,
-    error::RpcError,
-    methods::clock,
-    params::Params,
+    block_engine::BlockEngine, chain::Chain, commitment::Commitment, error::RpcError, methods::clock, params::Params,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use sundog_ledger::Window;
 use sundog_types::{LAMPORTS_PER_SOL, Pubkey};
 use time::{Duration, OffsetDateTime, format_description::well_known::Rfc3339};
 
@@ -42,15 +38,13 @@ pub(crate) fn tip_floor(chain: &dyn Chain) -> Option<Value> {
 
 /// The latest tips, oldest first.
 fn landed_tips(chain: &dyn Chain, engine: &dyn BlockEngine) -> Vec<u64> {
-    let window = AddressWindow {
-        before: None,
-        until: None,
-        at_least: Commitment::Confirmed,
+    let window = Window {
         limit: TIPS_MAX,
+        ..Window::default()
     };
     let mut signatures = BTreeMap::new();
     for account in engine.tip_accounts() {
-        for record in chain.history().signatures_of(account, &window) {
+        for record in chain.history().signatures_of(account, &window, Commitment::Confirmed) {
             signatures.insert((record.slot, record.index), record.signature);
         }
     }

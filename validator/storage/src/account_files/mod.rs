@@ -1,14 +1,17 @@
 //! Accounts in files, as `solana account --output json` writes them.
 
-use super::ACCOUNT_BYTES_MAX;
+pub mod snapshot;
+
+use crate::{files::read_bytes, text::Text};
 use anyhow::anyhow;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, error::Category, json};
 use solana_account::Account;
 use solana_account_decoder::{UiAccount, UiAccountData, UiAccountEncoding};
-use solana_address::Address;
 use std::{io::Read as _, path::Path};
-use sundog_storage::{files::read_bytes, text::Text};
+use sundog_cheats::ACCOUNT_BYTES_MAX;
+use sundog_types::Pubkey;
 
 /// The largest file: an account of 10 MiB takes 14 MiB in base64.
 const FILE_BYTES_MAX: u64 = 32 << 20;
@@ -16,29 +19,35 @@ const FILE_BYTES_MAX: u64 = 32 << 20;
 const WRITE: &str = "write the file with `solana account ADDRESS --output json --output-file FILE`";
 
 /// An account from a file, and its address if the file has it.
-pub(crate) fn read(path: &Path) -> anyhow::Result<(Option<Address>, Account)> {
+pub fn read(path: &Path) -> anyhow::Result<(Option<Pubkey>, Account)> {
     let bytes = read_bytes(path, FILE_BYTES_MAX)?;
     parse(&bytes).map_err(|why| anyhow!("{} is not a valid account file: {why}", path.display()))
 }
 
 /// Parses a JSON file in any usual encoding. `remedy` says how to get a valid one.
-pub(crate) fn parse_json(bytes: &[u8], remedy: &str) -> Result<Value, String> {
+fn parse_json<T: DeserializeOwned>(bytes: &[u8], remedy: &str) -> Result<T, String> {
     // Most files are plain UTF-8, and converting megabytes of text takes longer than parsing them.
-    if let Ok(value) = serde_json::from_slice(bytes) {
-        return Ok(value);
-    }
-    let Text { text, is_lossy } = Text::decode(bytes);
-    if is_lossy {
-        return Err(format!("it is not text; {remedy}"));
-    }
-    if text.trim().is_empty() {
-        return Err(format!("it is empty; {remedy}"));
-    }
-    serde_json::from_str(&text).map_err(|why| format!("it is not JSON ({why}); {remedy}"))
+    let parsed = match serde_json::from_slice(bytes) {
+        Err(error) if !error.is_data() => {
+            let Text { text, is_lossy } = Text::decode(bytes);
+            if is_lossy {
+                return Err(format!("it is not text; {remedy}"));
+            }
+            if text.trim().is_empty() {
+                return Err(format!("it is empty; {remedy}"));
+            }
+            serde_json::from_str(&text)
+        }
+        parsed => parsed,
+    };
+    parsed.map_err(|why| match why.classify() {
+        Category::Data => format!("{why}; {remedy}"),
+        _ => format!("it is not JSON ({why}); {remedy}"),
+    })
 }
 
-fn parse(bytes: &[u8]) -> Result<(Option<Address>, Account), String> {
-    let mut value = parse_json(bytes, WRITE)?;
+fn parse(bytes: &[u8]) -> Result<(Option<Pubkey>, Account), String> {
+    let mut value: Value = parse_json(bytes, WRITE)?;
     let address = match value.get("pubkey").and_then(Value::as_str) {
         Some(text) => Some(
             text.trim()
@@ -69,7 +78,7 @@ pub fn decode(mut value: Value) -> Result<Account, String> {
     if matches!(account.data, UiAccountData::Json(_)) {
         return Err(format!("its data is parsed JSON, not encoded bytes; {WRITE}"));
     }
-    let Ok(owner) = account.owner.parse::<Address>() else {
+    let Ok(owner) = account.owner.parse::<Pubkey>() else {
         return Err(format!("its `owner`, `{}`, is not an address", account.owner));
     };
     let corrupt = || format!("its `data` is corrupt or does not match the declared encoding; {WRITE}");
@@ -110,7 +119,8 @@ fn decompress(text: &str) -> Option<Vec<u8>> {
     Some(data)
 }
 
-pub(crate) fn too_large() -> String {
+/// Why an account with too much data is refused.
+pub fn too_large() -> String {
     format!("its data exceeds the maximum account size of {ACCOUNT_BYTES_MAX} bytes")
 }
 
@@ -131,14 +141,14 @@ mod tests {
     }
 
     fn dump(encoding: UiAccountEncoding) -> Value {
-        let address = Address::new_from_array([3; 32]);
+        let address = Pubkey::new_from_array([3; 32]);
         let account = encode_ui_account(&address, &account(), encoding, None, None);
         json!({"pubkey": address.to_string(), "account": account})
     }
 
     #[test]
     fn an_account_is_read_in_every_encoding_and_however_the_text_was_saved() {
-        let expected = Ok((Some(Address::new_from_array([3; 32])), account()));
+        let expected = Ok((Some(Pubkey::new_from_array([3; 32])), account()));
         for encoding in [
             UiAccountEncoding::Base58,
             UiAccountEncoding::Base64,

@@ -1,0 +1,96 @@
+//! The filters of `getProgramAccounts` and `programSubscribe`.
+
+use crate::{RpcError, encoding::tokens::token_account};
+use solana_account::{AccountSharedData, ReadableAccount as _};
+use solana_rpc_client_types::filter::RpcFilterType;
+use sundog_types::{
+    Pubkey,
+    search::{Key, Search},
+};
+
+/// The most filters in one request.
+const FILTERS_MAX: usize = 4;
+
+/// Valid filters, with their bytes decoded.
+pub(crate) struct Filters(Vec<RpcFilterType>);
+
+impl Filters {
+    /// # Errors
+    /// If there are too many, or one is too long or not in its encoding.
+    pub(crate) fn new(mut filters: Vec<RpcFilterType>) -> Result<Self, RpcError> {
+        if filters.len() > FILTERS_MAX {
+            return Err(RpcError::invalid_params(format!(
+                "Too many filters provided; max {FILTERS_MAX}"
+            )));
+        }
+        let invalid = |error| RpcError::invalid_params(format!("Invalid param: {error:?}"));
+        for filter in &mut filters {
+            filter.verify().map_err(invalid)?;
+            if let RpcFilterType::Memcmp(compare) = filter {
+                compare.convert_to_raw_bytes().map_err(invalid)?;
+            }
+        }
+        Ok(Self(filters))
+    }
+
+    /// Whether an account passes every filter.
+    pub(crate) fn pass(&self, account: &AccountSharedData) -> bool {
+        self.0.iter().all(|filter| match filter {
+            RpcFilterType::DataSize(size) => account.data().len() as u64 == *size,
+            RpcFilterType::Memcmp(compare) => compare.bytes_match(account.data()),
+            RpcFilterType::TokenAccountState => token_account(account.data()).is_some(),
+        })
+    }
+
+    /// The bytes that they compare, each with its offset.
+    pub(crate) fn compared(&self) -> impl Iterator<Item = (usize, &[u8])> {
+        self.0.iter().filter_map(|filter| match filter {
+            RpcFilterType::Memcmp(compare) => Some((compare.offset(), compare.raw_bytes_as_ref()?)),
+            _ => None,
+        })
+    }
+
+    /// The narrowest search that finds every account of a program that passes.
+    pub(crate) fn search(&self, program: Pubkey) -> Search {
+        // An owner has fewer accounts than a mint, and a type has fewer than a size.
+        let implied = self
+            .compared()
+            .filter_map(|(offset, bytes)| Key::implied_by(&program, offset, bytes));
+        let by_bytes = implied.max_by_key(|key| matches!(key, Key::TokenOwner(_)));
+        let by_size = self.0.iter().find_map(|filter| match filter {
+            RpcFilterType::DataSize(size) => Some(Key::Size(*size)),
+            _ => None,
+        });
+        Search {
+            program,
+            key: by_bytes.or(by_size),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::{collection::vec, prelude::*};
+    use solana_account::Account;
+    use solana_rpc_client_types::filter::Memcmp;
+    use sundog_types::search::TOKEN_PROGRAMS;
+
+    proptest! {
+        #[test]
+        fn the_search_finds_every_account_that_passes(
+            data in vec(any::<u8>(), 0..200),
+            parts in vec((prop::sample::select(&[0, 8, 32][..]), prop::sample::select(&[0, 7, 8, 32, 40][..])), 0..3),
+            has_size: bool,
+            owner in prop::sample::select(vec![TOKEN_PROGRAMS[0], Pubkey::default()]),
+        ) {
+            let compare = |(offset, count): &(usize, usize)| Some(Memcmp::new_base58_encoded(*offset, data.get(*offset..offset + count)?));
+            let mut filters = Vec::from_iter(parts.iter().filter_map(compare).map(RpcFilterType::Memcmp));
+            filters.extend(has_size.then_some(RpcFilterType::DataSize(data.len() as u64)));
+
+            let filters = Filters::new(filters).unwrap();
+            let account = Account { lamports: 1, data, owner, ..Account::default() }.into();
+            prop_assert!(filters.pass(&account) && filters.search(owner).finds(&account));
+        }
+    }
+}

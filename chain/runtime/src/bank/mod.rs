@@ -40,6 +40,7 @@ mod recent_blocks;
 mod reservation;
 pub mod retained;
 mod rooting;
+mod searches;
 pub mod snapshot;
 mod state;
 mod svm_queue;

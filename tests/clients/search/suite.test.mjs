@@ -41,6 +41,23 @@ test('two shards set a broken test aside, find both bugs, print a command that r
   check(search(`--conditions timeouts.toml --budget 800 --test payAndSignAgain ${accepted}`), 0, /accepted: paid twice/);
 });
 
+test('a budget that is over before the first fault changes no exit code', () => {
+  check(search('--conditions timeouts.toml --budget 1 --test payAndSignAgain'), 1, /1\. paid twice/);
+  check(search('--conditions timeouts.toml --budget 1 --test pay'), 0, /tried 1 of 1 fault/);
+});
+
+test('--accept records only what it has repeated and fails until its plan is finished, and then the code passes', (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'accepted-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, 'accepted.toml');
+  const flags = `--conditions unanswered.toml --test payOrGiveUp --accepted '${file}'`;
+
+  check(search(`${flags} --accept --budget 1`), 2, /--accept is incomplete.* 1 run left/);
+  assert.deepEqual(readFileSync(file, 'utf8').match(/^faults = .*/gm), ['faults = ["gateway-timeout"]']);
+  check(search(`${flags} --accept`), 0, /^false failure +\S+ s {2}lost-response[^]*tried 2 of 2 faults/m);
+  check(search(`${flags} --budget 800`), 0, /0 findings and 0 notes .* tried 2 of 2 faults/);
+});
+
 test('a test that passes without its payment is a false success', () => {
   check(search('--test payAndHope --inject drop@sendTransaction:1'), 1, /1\. false success[^]*never landed/);
 });

@@ -32,14 +32,16 @@ pub struct TestArgs {
     /// Run random faults from these seeds. Default: planned faults for a suite, and 0..6 for a script.
     #[arg(long, value_name = "FROM..TO", value_parser = seeds, conflicts_with_all = ["accept", "accepted"])]
     pub(crate) seeds: Option<Range<u64>>,
-    /// The time for the whole search. Default for a suite: ten calm runs, and at least 120.
+    /// The time after which no further fault is tried. Default for a suite: ten calm runs, at least 120, and as long as
+    /// the faults around its sends need; with --accept, no limit.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) budget: Option<u64>,
     /// How many copies of a suite run at once. They share its files and databases, so raise this only if that is safe.
     /// Default: 1.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=32), conflicts_with_all = ["seeds", "inject"])]
     pub(crate) jobs: Option<u8>,
-    /// Exit with 2 if a suite's search tries less than this share of its faults.
+    /// Exit with 2 if a suite's search tries less than this share of its faults. It goes on until then, unless --budget
+    /// is set.
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100), conflicts_with_all = ["seeds", "inject"])]
     pub(crate) min_coverage: Option<u8>,
     /// A path or glob of the code that meets faults; a leading ! excludes. Can be repeated. Default: all but tests and
@@ -77,7 +79,7 @@ pub struct TestArgs {
     #[arg(long, value_name = "SECONDS", default_value_t = DEFAULT_TIMEOUT_SECONDS)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) timeout: u64,
-    /// The time to spend on reducing each failure, or beyond the budget on confirming a suite's first finding.
+    /// The time to spend on reducing the failure of each seed.
     #[arg(long, value_name = "SECONDS", default_value_t = 90, value_parser = clap::value_parser!(u64).range(..=1_000_000))]
     pub(crate) reduce_seconds: u64,
     /// A fixed RPC port. Default: a free one, and also 8899 if that is free.

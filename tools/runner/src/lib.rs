@@ -25,6 +25,7 @@
 //! - A fault is named as a cause only if a run with just the named faults failed.
 //! - A planned search reports a finding only after it has repeated alone and in real time.
 //! - Only a rerun that met a lead's fault can refute it, and an unsettled lead is neither counted as covered nor passed.
+//! - The budget never cuts off a rerun that decides the exit code.
 //! - A call's claim is judged by the chain. A test that notices a false claim does not excuse it.
 //! - An accepted finding excuses only its own verdict, under its own faults, at its own line, for its own callers.
 //! - No process of a run outlives it, even if this one is killed.

@@ -25,12 +25,10 @@ pub(crate) fn accept(check: &mut Check, accepted: &Accepted) -> bool {
     true
 }
 
-/// Writes the findings to the file, with the leads that are listed under them, and accepts them in the report.
+/// Writes the confirmed findings to the file, and accepts them in the report. A lead stays open, and a run that was left
+/// out becomes a [shortfall](Report::coverage_shortfall), so either fails the command.
 pub(crate) fn accept_all(report: &mut Report, accepted: &mut Accepted) -> anyhow::Result<()> {
-    let mut found: Vec<_> = report
-        .checks()
-        .filter(|check| check.is_finding || check.state == State::Likely)
-        .collect();
+    let mut found: Vec<_> = report.checks().filter(|check| check.is_finding).collect();
     found.sort_by_key(|check| {
         (
             &check.place.file,
@@ -53,14 +51,8 @@ pub(crate) fn accept_all(report: &mut Report, accepted: &mut Accepted) -> anyhow
             counted(added, "finding")
         ));
     }
-    let untried = report.coverage.untried();
-    if untried > 0 {
-        say(format_args!(
-            "{path} may be incomplete: a faster machine would try {}; raise --budget until all are tried",
-            counted(untried, "more fault")
-        ));
-    }
 
+    report.needs_whole_plan = true;
     apply_accepted(report, accepted);
     Ok(())
 }

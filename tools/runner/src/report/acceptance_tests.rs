@@ -166,17 +166,19 @@ fn the_end_of_a_long_call_keeps_its_place_when_another_call_with_that_end_is_add
 }
 
 #[test]
-fn accept_writes_findings_and_likely_leads_but_no_notes_or_open_leads() {
+fn accept_writes_only_confirmed_findings_and_leaves_every_lead_open() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("new/accepted.toml");
     let mut report = report(&[
         ("gateway-timeout", Some(FalseFailure), State::Settled),
-        ("lost-response", Some(FalseFailure), State::Likely),
+        ("lost-response", Some(FalseFailure), State::Settled),
+        ("slow", Some(FalseFailure), State::Likely),
         ("delay", Some(PaidTwice), State::Lead),
         ("drop", Some(TruthfulError), State::Settled),
     ]);
     accept_all(&mut report, &mut load(&path).expect("empty")).expect("written");
     assert!(!report.has_failures() && report.findings.counts() == (0, 0));
+    assert!(report.unsettled_leads().is_some_and(|why| why.starts_with("2 runs")));
 
     let entry = r#"
 [[finding]]
@@ -194,6 +196,35 @@ reason = ""
         text.starts_with('#') && text.ends_with(entry) && text.matches("[[").count() == 1,
         "{text}"
     );
+}
+
+#[test]
+fn accept_fails_in_junit_and_in_a_merge_if_the_plan_was_not_finished() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("accepted.toml");
+    let shard = |runs_left| {
+        let mut shard = Report {
+            shard: "1/1".parse().ok(),
+            runs_left,
+            ..failing("drop", FalseFailure)
+        };
+        shard.coverage.at(&site(3)).note_planned("hang");
+        shard
+    };
+
+    let mut report = shard(Some(4));
+    assert_eq!(report.coverage_shortfall(), None);
+    accept_all(&mut report, &mut load(&file).expect("empty")).expect("written");
+    assert!(junit::render(&report).contains("--accept is incomplete"));
+
+    let [reports, file] = [directory.path(), &file].map(|path| path.to_str().expect("UTF-8"));
+    // A report without the count is judged by its coverage.
+    for (runs_left, why) in [(Some(4), "4 runs left"), (None, "1 run left")] {
+        shard(runs_left).write(directory.path()).expect("written");
+        let refused = merge(&parse([reports, "--accept", "--accepted", file]).expect("valid"));
+        assert!(refused.is_err_and(|error| error.to_string().contains(why)));
+        merge(&parse([reports, "--accepted", file]).expect("valid")).expect("only --accept needs the whole plan");
+    }
 }
 
 #[test]

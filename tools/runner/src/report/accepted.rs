@@ -29,7 +29,8 @@ const HEADER: &str = "\
 /// The flags that `sundog test` and `sundog merge` share.
 #[derive(Args, Default)]
 pub(crate) struct AcceptArgs {
-    /// Add a suite's findings to the file of accepted ones. Later searches fail only for new findings.
+    /// Add a suite's confirmed findings to the file of accepted ones, and fail unless every planned fault was run. Later
+    /// searches fail only for new findings.
     #[arg(long)]
     pub accept: bool,
     /// The file of accepted findings. Default: sundog-accepted.toml, if it exists.

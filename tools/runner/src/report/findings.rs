@@ -82,7 +82,8 @@ pub(crate) struct Finding {
     pub faults: BTreeSet<String>,
     /// Every line where a test entered the product on the way to it.
     pub callers: BTreeSet<String>,
-    /// Other lines where a quick run showed the same bug, which no rerun has confirmed.
+    /// Where and under which fault a quick run showed the same bug, which no rerun has confirmed. Each is written as
+    /// `pay.js:7 (drop)`.
     #[serde(default)]
     pub likely_sites: BTreeSet<String>,
 }
@@ -136,17 +137,24 @@ impl Finding {
         if self.site.line != other.site.line || self.rank() != other.rank() {
             return false;
         }
-        if self.is_note {
-            self.has_advice == other.has_advice && self.quotes_product == other.quotes_product
-        } else {
-            self.is_same_bug_as(other)
+        if !self.is_note {
+            return self.is_same_bug_as(other);
         }
+
+        let has_same_fixes = self.cause.fixes == other.cause.fixes;
+        if self.verdict == Verdict::NotRepeated {
+            // Its result names the verdict that it may really have.
+            return has_same_fixes && self.cause.result == other.cause.result;
+        }
+        self.has_advice == other.has_advice
+            && self.quotes_product == other.quotes_product
+            && (has_same_fixes || !self.has_advice)
     }
 
     /// Whether both seem to be one mistake, on whichever lines. A product often repeats a mistake on many lines, which
-    /// then get the same verdict and need the same fix. For a stock client's weakness, the verdict alone decides.
+    /// then get the same verdict and need the same fix.
     fn is_same_bug_as(&self, other: &Self) -> bool {
-        self.rank() == other.rank() && (self.is_client_weakness || self.cause.fixes.last() == other.cause.fixes.last())
+        self.rank() == other.rank() && self.cause.fixes == other.cause.fixes
     }
 }
 
@@ -188,11 +196,6 @@ impl Findings {
         self.0.retain(|known| !known.faults.is_empty());
     }
 
-    /// Whether the same bug or note is listed on the same line.
-    pub(crate) fn has_duplicate(&self, finding: &Finding) -> bool {
-        self.0.iter().any(|known| known.is_duplicate_of(finding))
-    }
-
     /// Whether any finding goes beyond the weaknesses of a stock client.
     pub(crate) fn has_product_findings(&self) -> bool {
         self.0.iter().any(|known| !known.is_note && !known.is_client_weakness)
@@ -205,15 +208,14 @@ impl Findings {
             .any(|known| !known.is_note && known.is_same_bug_as(finding))
     }
 
-    /// Mentions the line of an unconfirmed finding under the same bug. Returns false if that bug is not listed.
-    pub(crate) fn add_likely_site(&mut self, finding: &Finding) -> bool {
-        let is_new = !self.has_duplicate(finding);
+    /// Mentions an unconfirmed finding's line and fault under the same bug. Returns false if that bug is not listed.
+    pub(crate) fn add_likely(&mut self, finding: &Finding) -> bool {
         let Some(known) = self.0.iter_mut().find(|known| known.is_same_bug_as(finding)) else {
             return false;
         };
-        if is_new {
-            known.likely_sites.insert(finding.site.line.clone());
-        }
+        known
+            .likely_sites
+            .insert(format!("{} ({})", finding.site.line, listed(&finding.faults)));
         true
     }
 
@@ -269,11 +271,9 @@ impl Findings {
             for other in &group[1..] {
                 lines.push(format!("  also at  {}, in {}", other.site.line, other.cause.test));
             }
-            if !first.likely_sites.is_empty() {
-                lines.push(format!(
-                    "  likely   {} (seen once, not repeated)",
-                    listed(&first.likely_sites)
-                ));
+            let likely = BTreeSet::from_iter(group.iter().flat_map(|finding| finding.likely_sites.clone()));
+            if !likely.is_empty() {
+                lines.push(format!("  likely   {}; seen once, not repeated", listed(&likely)));
             }
         }
         lines

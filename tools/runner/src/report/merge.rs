@@ -89,7 +89,7 @@ pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
         incomplete.join(", ")
     );
     ensure!(!report.has_failures(), "some runs failed; see above");
-    if let Some(why) = report.unsettled_leads().or_else(|| report.coverage_shortfall()) {
+    if let Some(why) = report.coverage_shortfall().or_else(|| report.unsettled_leads()) {
         bail!(why);
     }
     Ok(())
@@ -150,6 +150,9 @@ fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
             finished.push(shard.index);
         }
         merged.min_coverage = merged.min_coverage.max(report.min_coverage);
+        // A stored report may lack the count, but its coverage shows the faults that were left.
+        let runs_left = report.runs_left.unwrap_or_else(|| report.coverage.untried());
+        merged.runs_left = Some(merged.runs_left.unwrap_or_default().saturating_add(runs_left));
         merged.fixed.extend(report.fixed);
         merged.findings.merge(report.findings);
         merged.coverage.merge(report.coverage);

@@ -54,6 +54,12 @@ pub(crate) struct Report {
     /// The percentage of the planned faults that must be tried.
     #[serde(default)]
     pub min_coverage: Option<u8>,
+    /// How many experiments and reruns were waiting when the budget ran out. Only a planned search counts them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runs_left: Option<usize>,
+    /// Whether its findings were accepted, which promises that a later search finds no others.
+    #[serde(skip)]
+    pub needs_whole_plan: bool,
     /// A line for each accepted finding that is no longer there.
     #[serde(default)]
     pub fixed: BTreeSet<String>,
@@ -232,19 +238,33 @@ impl Report {
             .iter()
             .rfind(|line| matches!(Line::from(line.to_string()), Line::Repeat(_)));
         Some(format!(
-            "{} looked like a bug, and no rerun confirmed or refuted that; raise --budget, or settle {} alone:\n  {}",
+            "{} looked like a bug, and no rerun confirmed or refuted that; settle {} alone:\n  {}",
             counted(open.len(), "run"),
             if open.len() == 1 { "it" } else { "each" },
             repeat.map_or("", String::as_str)
         ))
     }
 
-    /// The error message for a coverage below `--min-coverage`.
+    /// The error message for a coverage below `--min-coverage`, or for an `--accept` that has not finished its plan.
     pub(crate) fn coverage_shortfall(&self) -> Option<String> {
+        let runs_left = self.runs_left.unwrap_or_default();
+        if self.needs_whole_plan && runs_left > 0 {
+            return Some(format!(
+                "--accept is incomplete, because the search's time ran out with {} left; raise its --budget, and accept \
+                 again",
+                counted(runs_left, "run")
+            ));
+        }
+
         let percent = self.coverage.percent();
         let least = self.min_coverage.filter(|least| percent < usize::from(*least))?;
+        let remedy = if self.runs_left == Some(0) {
+            "every run was made, but some faults were not reached, so lower it"
+        } else {
+            "raise --budget, or use --shard"
+        };
         Some(format!(
-            "the coverage of {percent}% is below --min-coverage {least}; raise --budget, or use --shard"
+            "the coverage of {percent}% is below --min-coverage {least}; {remedy}"
         ))
     }
 

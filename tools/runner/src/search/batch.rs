@@ -39,14 +39,13 @@ impl Batch {
     /// Takes the most promising experiment from the queue, and then all that can share its run. Returns `None` if
     /// nothing in the queue fits into the remaining time.
     pub(crate) fn pack(queue: &mut Queue, suite: &Suite<'_>, may_be_costly: bool) -> Option<Self> {
-        let first =
-            queue.take(|next| (may_be_costly || !next.is_costly()) && suite.has_time_for(suite.least_time(next)))?;
+        let first = queue.take(|next| (may_be_costly || !next.is_costly()) && suite.can_start(next))?;
         let mut batch = Self {
             speed: suite.speed_for(&first),
             experiments: vec![first],
         };
         while batch.experiments.len() < EXPERIMENTS_MAX
-            && let Some(next) = queue.take(|experiment| batch.admits(experiment, suite))
+            && let Some(next) = queue.take(|experiment| suite.can_start(experiment) && batch.admits(experiment, suite))
         {
             batch.experiments.push(next);
         }
@@ -104,7 +103,7 @@ impl Batch {
             plan,
             selection: suite.select(&ids),
             watched,
-            deadline: suite.deadline,
+            deadline: suite.allowance.deadline_for(&self.experiments[0]),
             speed: self.speed,
         }
     }

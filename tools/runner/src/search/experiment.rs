@@ -145,6 +145,12 @@ impl Experiment {
             )
     }
 
+    /// Whether it is one of those that most often show a costly bug: a fault on a send, on the wait for its result, or
+    /// on a read of what it wrote.
+    pub(crate) fn is_essential(&self) -> bool {
+        self.priority < Priority::OtherCaller
+    }
+
     pub(crate) fn has_any(&self, kinds: &[Kind]) -> bool {
         self.faults.iter().any(|fault| kinds.contains(&fault.kind))
     }

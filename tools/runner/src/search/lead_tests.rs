@@ -2,7 +2,7 @@
 
 use super::{
     experiment::Experiment,
-    leads::Leads,
+    leads::{Lead, Leads, Wanted},
     outcome::Outcome,
     suite::Suite,
     tests::{PAYS, lead, run},
@@ -38,7 +38,7 @@ fn a_lead_that_does_not_repeat_or_gets_no_time_is_only_a_note() {
     leads.add(lead(PAYS, "pay 5, status rate-limit, throw, crash"));
     leads.add(lead(PAYS, PAYS_TWICE));
 
-    let worst = leads.remove(leads.next(&report.findings, false, |_| true).expect("due"));
+    let worst = leads.remove(leads.next(&report.findings, Wanted::Urgent, |_| true).expect("due"));
     assert_eq!(worst.finding.as_ref().map(|finding| finding.verdict), Some(PaidTwice));
     leads.settle(worst, Some(&Site::default()), false, &mut report);
     assert_eq!(report.findings.counts(), (0, 1));
@@ -58,22 +58,86 @@ fn a_rerun_that_misses_the_fault_leaves_the_lead_open_and_the_fault_untried() {
         leads.add(lead(PAYS, PAYS_TWICE));
 
         let mut reruns = Vec::new();
-        for is_idle in [false, true] {
-            while let Some(index) = leads.next(&report.findings, is_idle, |_| true) {
+        for wanted in [Wanted::Urgent, Wanted::Any] {
+            while let Some(index) = leads.next(&report.findings, wanted, |_| true) {
                 let lead = leads.remove(index);
                 leads.settle(lead, hit, false, &mut report);
-                reruns.push(is_idle);
+                reruns.push(wanted == Wanted::Urgent);
             }
         }
         assert_eq!(
             (reruns, report.findings.counts()),
-            (vec![false, false, true, true], (0, 0))
+            (vec![true, true, false, false], (0, 0))
         );
 
         leads.close(&mut report);
         assert!(report.findings.lines()[1].contains("`paid twice`, but no rerun reached its fault"));
         assert_eq!(report.coverage.totals(), (0, 1));
     }
+}
+
+/// A false failure of the stock client at `pay.js:1`, under this fault and with this fix.
+fn shared_weakness(fault: &str, fix: &str) -> Lead {
+    let mut lead = lead(PAYS, "pay 5 gateway-timeout stock, throw passed-on, crash");
+    let finding = lead.finding.as_mut().expect("a finding");
+    assert!(finding.is_client_weakness);
+    finding.faults = [fault.to_owned()].into();
+    finding.cause.fixes = vec![fix.to_owned()];
+    lead
+}
+
+/// A report that lists the weakness under `gateway-timeout`, and these open leads.
+fn beside_a_finding(open: impl IntoIterator<Item = Lead>) -> (Report, Leads) {
+    let mut report = report();
+    let known = shared_weakness("gateway-timeout", "poll");
+    report.findings.add(known.finding.expect("a finding"));
+    let mut leads = Leads::default();
+    for lead in open {
+        leads.add(lead);
+    }
+    (report, leads)
+}
+
+#[test]
+fn a_second_bug_of_one_send_is_rerun_and_becomes_a_finding_of_its_own() {
+    let (mut report, mut leads) = beside_a_finding([shared_weakness("silence", "replace the socket")]);
+    let second = leads.remove(leads.next(&report.findings, Wanted::Urgent, |_| true).expect("due"));
+    report.findings.add(second.finding.expect("a finding"));
+
+    let text = report.findings.lines().join("\n");
+    assert_eq!(report.findings.counts(), (2, 0));
+    assert!(
+        text.contains("fix      poll") && text.contains("fix      replace the socket"),
+        "{text}"
+    );
+}
+
+#[test]
+fn every_lead_that_got_no_rerun_is_in_the_report_and_counts_as_untried() {
+    let (mut report, leads) = beside_a_finding([
+        shared_weakness("lost-response", "poll"),
+        shared_weakness("silence", "replace the socket"),
+        shared_weakness("disconnect", "resubscribe"),
+    ]);
+    leads.close(&mut report);
+
+    let text = report.findings.lines().join("\n");
+    for line in [
+        "likely   pay.js:1 (lost-response)",
+        "not repeated at pay.js:1 (silence)",
+        "not repeated at pay.js:1 (disconnect)",
+    ] {
+        assert!(text.contains(line), "{line}: {text}");
+    }
+    assert_eq!(report.coverage.totals(), (0, 1));
+}
+
+#[test]
+fn a_known_bug_under_another_fault_is_rerun_last() {
+    let (report, leads) = beside_a_finding([shared_weakness("lost-response", "poll")]);
+    let next =
+        [Wanted::Urgent, Wanted::NewBug, Wanted::Any].map(|wanted| leads.next(&report.findings, wanted, |_| true));
+    assert_eq!(next, [None, None, Some(0)]);
 }
 
 /// The report after these runs, each given as a fault on the first send and the steps that follow from it. If

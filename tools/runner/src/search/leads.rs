@@ -32,6 +32,17 @@ pub(super) struct Lead {
     pub inconclusive_reruns: u8,
 }
 
+/// Which leads are worth a rerun. Each choice includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Wanted {
+    /// Those that are likely to be a new bug, for which the quick runs stop.
+    Urgent,
+    /// Those that no finding resembles.
+    NewBug,
+    /// Also a known bug at another line, or under another fault.
+    Any,
+}
+
 /// Leads of one kind are likely to be real, or not, together.
 #[derive(PartialEq, Eq)]
 struct LeadKind {
@@ -69,32 +80,39 @@ impl Leads {
         });
     }
 
-    /// The index of the worst lead that may be a new bug, and whose duration `fits` into the remaining time. If the
-    /// search `is_idle`, a known bug at a new line qualifies too.
-    pub(crate) fn next(&self, findings: &Findings, is_idle: bool, fits: impl Fn(Duration) -> bool) -> Option<usize> {
-        let reruns_max = if is_idle { RERUNS_MAX } else { PROMPT_RERUNS_MAX };
+    /// The index of the worst lead that is wanted, and whose duration `fits` into the remaining time.
+    pub(crate) fn next(&self, findings: &Findings, wanted: Wanted, fits: impl Fn(Duration) -> bool) -> Option<usize> {
         self.open.iter().position(|lead| {
-            let is_credible = self.refuted.iter().filter(|kind| **kind == lead.kind()).count() < REFUTED_MAX;
-            let is_wanted = match &lead.finding {
-                Some(finding) if is_idle => !findings.has_duplicate(finding),
-                // Confirming a hang takes over a minute, and this one is the stock client's, so it waits.
-                Some(finding) if finding.is_client_weakness && finding.verdict == Verdict::Hung => false,
-                Some(finding) => is_credible && !findings.has_same_bug(finding),
-                None => is_credible || is_idle,
+            let is_new = lead
+                .finding
+                .as_ref()
+                .is_none_or(|finding| !findings.has_same_bug(finding));
+            let is_wanted = match wanted {
+                Wanted::Urgent => is_new && self.is_promising(lead),
+                Wanted::NewBug => is_new,
+                Wanted::Any => true,
             };
-            is_wanted && lead.inconclusive_reruns < reruns_max && fits(lead.duration)
+            is_wanted && lead.inconclusive_reruns < RERUNS_MAX && fits(lead.duration)
         })
     }
 
-    /// The index of the worst lead that would stay unsettled, because no finding is the same bug.
-    pub(crate) fn next_unlisted(&self, findings: &Findings, fits: impl Fn(Duration) -> bool) -> Option<usize> {
-        self.open.iter().position(|lead| {
-            let is_listed = lead
-                .finding
-                .as_ref()
-                .is_some_and(|finding| findings.has_same_bug(finding));
-            !is_listed && lead.inconclusive_reruns < RERUNS_MAX && fits(lead.duration)
-        })
+    /// Whether a rerun is likely to confirm a lead soon.
+    fn is_promising(&self, lead: &Lead) -> bool {
+        let is_credible = self.refuted.iter().filter(|kind| **kind == lead.kind()).count() < REFUTED_MAX;
+        // Confirming a hang takes over a minute, and this one is the stock client's.
+        let is_shared_hang = lead
+            .finding
+            .as_ref()
+            .is_some_and(|finding| finding.is_client_weakness && finding.verdict == Verdict::Hung);
+        is_credible && !is_shared_hang && lead.inconclusive_reruns < PROMPT_RERUNS_MAX
+    }
+
+    /// How many leads would get a rerun if there were time.
+    pub(crate) fn waiting(&self) -> usize {
+        self.open
+            .iter()
+            .filter(|lead| lead.inconclusive_reruns < RERUNS_MAX)
+            .count()
     }
 
     pub(crate) fn remove(&mut self, index: usize) -> Lead {
@@ -127,31 +145,23 @@ impl Leads {
         }
     }
 
-    /// Ends the search. An open lead is listed under the finding that is the same bug. If there is none, it becomes a
-    /// note, and its fault counts as untried.
+    /// Ends the search. An open lead's fault counts as untried. The lead is listed under the finding that is the same
+    /// bug, or else becomes a note.
     pub(crate) fn close(self, report: &mut Report) {
-        let mut unsettled = Vec::new();
         for lead in self.open {
-            if let Some(finding) = &lead.finding
-                && report.findings.add_likely_site(finding)
-            {
-                report.mark(lead.run_index, State::Likely);
-                report.coverage.at(&lead.site).note_tried(&lead.experiment.label());
-            } else {
-                unsettled.push(lead);
-            }
-        }
-
-        for lead in unsettled {
             report.coverage.at(&lead.site).note_unsettled(&lead.experiment.label());
+            let Some(finding) = lead.finding else { continue };
+            if report.findings.add_likely(&finding) {
+                report.mark(lead.run_index, State::Likely);
+                continue;
+            }
+
             let why = if lead.inconclusive_reruns > 0 {
                 "no rerun reached its fault, so it may be real"
             } else {
                 "no time was left to repeat it"
             };
-            if let Some(finding) = lead.finding {
-                report.findings.add(finding.unrepeated(why));
-            }
+            report.findings.add(finding.unrepeated(why));
         }
     }
 }

@@ -16,6 +16,7 @@ pub(crate) mod activity;
 #[cfg(test)]
 mod activity_tests;
 mod batch;
+mod budget;
 mod calibration;
 mod calls;
 mod claim;
@@ -42,13 +43,14 @@ use crate::{
     trial::{Job, Selection, Setup, Trial},
 };
 use batch::Batch;
+use budget::{Allowance, Budget, leads_beyond_budget};
 use calibration::Calibration;
 use experiment::{Experiment, LAG_MAX};
-use leads::{Lead, Leads};
+use leads::{Lead, Leads, Wanted};
 use outcome::Outcome;
 use planner::Planner;
 use queue::Queue;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use suite::Suite;
 use sundog_gateway::{
     Profile,
@@ -57,11 +59,8 @@ use sundog_gateway::{
 use sundog_reports::queries::text::counted;
 use sundog_terminal::say;
 
-/// The default budget is the time of this many calm runs, and at least [`BUDGET_MIN`].
-const BUDGET_CALM_RUNS: u32 = 10;
-const BUDGET_MIN: Duration = Duration::from_secs(120);
-/// The time that it takes to stop the app and its cluster.
-const SHUTDOWN_TIME: Duration = Duration::from_secs(4);
+/// The budget cannot end a search that has judged nothing, until this many batches have failed to reach the product.
+const FRUITLESS_BATCHES_MAX: usize = 8;
 /// Once this many runs are under way, a further job takes costly experiments from the start of the search.
 const CHEAP_JOBS: usize = 2;
 
@@ -78,13 +77,13 @@ pub(crate) struct Search<'a, 'b> {
     leads: Leads,
     /// How many experiments reached their site and were judged.
     judged: usize,
+    /// How many batches have been run.
+    batches: usize,
     /// Whether we know which tests tolerate the shortcuts. Until then, a shortcut may be why a test fails.
     is_calibrated: bool,
     /// Whether every test passed a run without faults, but with mainnet's rent, consensus and blockhash lifetime.
     passes_like_mainnet: bool,
-    /// The length of the budget's last part, which is for costly runs. Until it begins, cheap runs go first, since a
-    /// costly one would block a lone job.
-    costly_time: Duration,
+    budget: Budget,
 }
 
 impl<'a, 'b> Search<'a, 'b> {
@@ -104,42 +103,35 @@ impl<'a, 'b> Search<'a, 'b> {
             unchecked: Vec::new(),
             leads: Leads::default(),
             judged: 0,
+            batches: 0,
             is_calibrated: false,
             passes_like_mainnet: false,
-            costly_time: Duration::ZERO,
+            budget: Budget::new(args, calm),
         }
     }
 
     /// Plans and runs the experiments. The budget includes the calm run.
     pub(crate) fn run(mut self, job: &mut Job<'a>) -> anyhow::Result<()> {
-        let Suite { args, calm, .. } = self.suite;
-        let budget = args.budget.map_or(
-            BUDGET_MIN.max(BUDGET_CALM_RUNS * calm.app_duration),
-            Duration::from_secs,
-        );
-        self.suite.deadline = Some(Instant::now() + budget.saturating_sub(calm.duration + SHUTDOWN_TIME));
-        self.costly_time = budget * 2 / 5;
-
+        let args = self.suite.args;
         let planned = self.plan()?;
-        say(format_args!(
-            "{} planned, for up to {} s",
-            counted(planned, "run"),
-            budget.as_secs()
-        ));
+        let runs = counted(planned, "run");
+        match self.budget.length {
+            Some(length) => say(format_args!("{runs} planned, with a budget of {} s", length.as_secs())),
+            None => say(format_args!("{runs} planned, and --accept makes them all")),
+        }
         if planned == 0 {
             return Ok(());
         }
 
         let explored = self.explore(job);
+        let runs_left = self.queue.waiting().len() + self.deferred.len() + self.leads.waiting();
+        self.reporter.report.runs_left = Some(runs_left);
         std::mem::take(&mut self.leads).close(&mut self.reporter.report);
         explored?;
-        if !self.queue.is_empty() || !self.deferred.is_empty() {
+        if runs_left > 0 {
             say("the time ran out; to try the rest, raise --budget or use --shard");
         }
-        anyhow::ensure!(
-            self.judged > 0,
-            "no fault reached the product in time, so nothing was checked"
-        );
+        anyhow::ensure!(self.judged > 0, "no fault reached the product, so nothing was checked");
 
         // The tests that --test leaves out may still have the bug.
         if args.test.is_empty() {
@@ -255,7 +247,7 @@ impl<'a, 'b> Search<'a, 'b> {
     /// Queues the deferred experiments if the search `is_idle`, or if the budget's last part has begun. They must run
     /// at some point, because an accepted finding may have become worse or been fixed.
     fn release_deferred(&mut self, is_idle: bool) {
-        if is_idle || !self.suite.has_time_for(self.costly_time) {
+        if is_idle || !self.suite.allowance.has_time_for(self.budget.costly_time()) {
             self.queue.extend(std::mem::take(&mut self.deferred));
         }
     }
@@ -284,15 +276,12 @@ impl<'a, 'b> Search<'a, 'b> {
 
         let mut unfinished_calibration = Some(calibration);
         let mut other_jobs = Vec::new();
-        let deadline = self.suite.deadline;
         loop {
-            // Undo the overtime that the previous lead may have been granted.
-            self.suite.deadline = deadline;
+            self.update_allowance();
             self.release_deferred(self.queue.is_empty());
 
             // Only quick runs depend on the calibration, so it waits while a lead is due.
-            if unfinished_calibration.is_some()
-                && !self.queue.is_empty()
+            if self.queue.waiting().iter().any(|next| self.suite.can_start(next))
                 && self.due_lead().is_none()
                 && let Some(calibration) = unfinished_calibration.take()
             {
@@ -301,7 +290,7 @@ impl<'a, 'b> Search<'a, 'b> {
             }
             self.run_batches(other_jobs.iter_mut().chain([&mut *first]).collect())?;
 
-            let Some(index) = self.choose_lead_with_overtime() else {
+            let Some(index) = self.choose_lead() else {
                 return Ok(());
             };
             let lead = self.leads.remove(index);
@@ -309,38 +298,46 @@ impl<'a, 'b> Search<'a, 'b> {
         }
     }
 
-    /// Chooses the lead to rerun once the quick runs have stopped, and extends the deadline if a lead may matter.
-    fn choose_lead_with_overtime(&mut self) -> Option<usize> {
-        // A minor lead is chosen before the deadline is extended, so it must fit into the budget itself.
-        let minor_lead = self.next_lead(true);
+    /// Applies the budget to what the search has found so far.
+    fn update_allowance(&mut self) {
+        // A search that checks nothing exits with 2, which a slow start must not cause.
+        let is_starting = self.judged == 0 && self.batches < FRUITLESS_BATCHES_MAX;
+        self.suite.allowance = if is_starting {
+            Allowance::default()
+        } else {
+            self.budget.allowance(&self.reporter.report)
+        };
+    }
 
-        // A search that has seen a bug must not lose it only because the machine was busy. Every lead decides the
-        // exit code as long as there is no finding, or if the findings are to be accepted.
+    /// Chooses the lead to rerun once the quick runs have stopped, and lifts the deadline if the result depends on it.
+    fn choose_lead(&mut self) -> Option<usize> {
         let report = &self.reporter.report;
-        let is_decisive = self.suite.args.acceptance.accept || report.unsettled_leads().is_some();
-        if is_decisive || !report.findings.has_product_findings() {
-            let overtime = Duration::from_secs(self.suite.args.reduce_seconds);
-            self.suite.deadline = self.suite.deadline.map(|deadline| deadline + overtime);
-        }
+        let will_accept = self.suite.args.acceptance.accept && self.queue.is_empty() && self.deferred.is_empty();
+        let needed = leads_beyond_budget(report, will_accept);
 
-        let next = self.due_lead().or(minor_lead);
-        if next.is_none() && is_decisive {
-            return self
-                .leads
-                .next_unlisted(&report.findings, |duration| self.suite.has_time_for(duration));
+        for wanted in [Wanted::Urgent, Wanted::NewBug, Wanted::Any] {
+            if needed >= Some(wanted)
+                && let Some(index) = self.leads.next(&report.findings, wanted, |_| true)
+            {
+                self.suite.allowance = Allowance::default();
+                return Some(index);
+            }
+            if let Some(index) = self.lead_in_time(wanted) {
+                return Some(index);
+            }
         }
-        next
+        None
     }
 
     /// The index of a lead that is worth stopping the quick runs for.
     fn due_lead(&self) -> Option<usize> {
-        self.next_lead(false)
+        self.lead_in_time(Wanted::Urgent)
     }
 
-    /// The index of the worst lead that fits into the remaining time. If the search `is_idle`, minor leads count too.
-    fn next_lead(&self, is_idle: bool) -> Option<usize> {
-        self.leads.next(&self.reporter.report.findings, is_idle, |duration| {
-            self.suite.has_time_for(duration)
+    /// The index of the worst wanted lead that fits into the remaining time.
+    fn lead_in_time(&self, wanted: Wanted) -> Option<usize> {
+        self.leads.next(&self.reporter.report.findings, wanted, |duration| {
+            self.suite.allowance.has_time_for(duration)
         })
     }
 
@@ -365,11 +362,12 @@ impl<'a, 'b> Search<'a, 'b> {
 
     /// Chooses the batch for an idle job, while the other jobs are busy with `running`.
     fn next_batch(&mut self, running: &[&Batch]) -> Option<Batch> {
+        self.update_allowance();
         let is_costly_running = running.iter().any(|batch| batch.experiments[0].is_costly());
         let has_lead = self.due_lead().is_some();
         self.release_deferred(false);
 
-        let is_early = running.len() < CHEAP_JOBS && self.suite.has_time_for(self.costly_time);
+        let is_early = running.len() < CHEAP_JOBS && self.suite.allowance.has_time_for(self.budget.costly_time());
         // A lead's rerun waits until every job is idle, so cheap runs can go on while a costly one holds it up.
         let prefers_cheap = is_costly_running || (is_early && !has_lead);
         if prefers_cheap && let Some(batch) = self.pack_cheap() {
@@ -399,6 +397,7 @@ impl<'a, 'b> Search<'a, 'b> {
     /// The search terminates because, until the time runs out, the first experiment always makes progress: it gets a
     /// result or a longer lag, or uses up one of its attempts.
     fn review(&mut self, batch: &Batch, trial: &Trial) -> anyhow::Result<()> {
+        self.batches += 1;
         for index in 0..batch.experiments.len() {
             self.review_experiment(batch, index, trial);
         }
@@ -472,11 +471,7 @@ impl<'a, 'b> Search<'a, 'b> {
                 .learn(experiment, outcome.finding.as_ref().map(|finding| finding.verdict));
         }
 
-        // If the product coped with a fault on a send, its recovery code gets a second one.
-        if outcome.finding.is_none() {
-            let pairs = self.planner.plan_pairs(experiment, trial);
-            self.enqueue(pairs);
-        }
+        self.plan_recovery(experiment, trial, &outcome);
 
         if outcome.fails() {
             let duration = trial
@@ -486,9 +481,6 @@ impl<'a, 'b> Search<'a, 'b> {
             let site = outcome.hit_site.as_ref().unwrap_or(&experiment.site).clone();
             let finding = outcome.bug().cloned();
             let run_index = self.reporter.report.runs.len();
-            if self.suite.args.acceptance.accept {
-                self.queue.favor(&site);
-            }
             self.leads.add(Lead {
                 experiment: experiment.clone(),
                 finding,
@@ -499,6 +491,14 @@ impl<'a, 'b> Search<'a, 'b> {
             });
         }
         outcome.record(self.reporter, false);
+    }
+
+    /// If the product coped with a fault on a send, its recovery code gets a second one.
+    fn plan_recovery(&mut self, experiment: &Experiment, trial: &Trial, outcome: &Outcome) {
+        if outcome.finding.is_none() {
+            let pairs = self.planner.plan_pairs(experiment, trial);
+            self.enqueue(pairs);
+        }
     }
 
     /// Reruns a lead alone and in real time.
@@ -525,6 +525,9 @@ impl<'a, 'b> Search<'a, 'b> {
             self.leads.add(Lead { experiment, ..lead });
             return Ok(());
         }
+
+        // The plan must not depend on whether the product coped in the quick run, or only now.
+        self.plan_recovery(&lead.experiment, &trial, &outcome);
 
         let hit_site = if lead.experiment.were_faults_observed(&trial.record) {
             outcome.hit_site.as_ref()

@@ -3,8 +3,8 @@
 //! An *experiment* is one or two faults at one call site, and its *label* is the names of those faults.
 
 use super::experiment::{Experiment, Priority};
-use crate::report::{coverage::Site, findings::Verdict};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::report::findings::Verdict;
+use std::collections::BTreeMap;
 
 /// After this many equal results through the same library code, a fault's other sites go last.
 const PREDICTABLE_RESULTS: usize = 2;
@@ -12,8 +12,6 @@ const PREDICTABLE_RESULTS: usize = 2;
 /// The coarse order of the experiments, earliest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Round {
-    /// Its site has a finding that `--accept` will record, and that entry should list every fault that leads to it.
-    Related,
     /// No site has had this kind of fault yet.
     FirstOfKind,
     /// This kind of fault has been tried before, or it is a minor pair of faults.
@@ -63,8 +61,6 @@ pub(super) struct Queue {
     taken: BTreeMap<String, usize>,
     /// How often each verdict has occurred. `None` is a pass.
     results: BTreeMap<ResultKey, BTreeMap<Option<Verdict>, usize>>,
-    /// The sites whose experiments go first.
-    favored: BTreeSet<Site>,
 }
 
 impl Queue {
@@ -76,15 +72,14 @@ impl Queue {
         self.waiting.is_empty()
     }
 
+    pub(crate) fn waiting(&self) -> &[Experiment] {
+        &self.waiting
+    }
+
     /// Requeues an experiment that got no result.
     pub(crate) fn put_back(&mut self, experiment: Experiment) {
         self.taken.entry(experiment.label()).and_modify(|count| *count -= 1);
         self.waiting.push(experiment);
-    }
-
-    /// Puts a site's other faults first, apart from the slow ones.
-    pub(crate) fn favor(&mut self, site: &Site) {
-        self.favored.insert(site.clone());
     }
 
     /// Counts an experiment's verdict, so that experiments with a predictable result can go later.
@@ -119,9 +114,7 @@ impl Queue {
     fn round(&self, experiment: &Experiment) -> Round {
         let is_minor_pair = experiment.faults.len() > 1 && experiment.priority >= Priority::Transport;
         let results = self.results.get(&ResultKey::of(experiment));
-        if self.favored.contains(&experiment.site) && !experiment.is_costly() {
-            Round::Related
-        } else if self.times_taken(experiment) == 0 && !is_minor_pair && !experiment.needs_real_time() {
+        if self.times_taken(experiment) == 0 && !is_minor_pair && !experiment.needs_real_time() {
             Round::FirstOfKind
         } else if experiment.is_costly() {
             Round::Costly

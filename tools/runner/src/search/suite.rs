@@ -1,6 +1,6 @@
 //! What the search knows about a suite, and the runs and time limits that follow from that.
 
-use super::{calls::have_same_effects, dependencies::Dependencies, experiment::Experiment};
+use super::{budget::Allowance, calls::have_same_effects, dependencies::Dependencies, experiment::Experiment};
 use crate::{
     TestArgs,
     attach::results::Status,
@@ -27,8 +27,8 @@ pub(super) struct Suite<'a> {
     pub dependencies: Dependencies<'a>,
     /// The passing tests that are not known to fail on an instant chain, which confirms every transaction at once.
     pub quick_tests: BTreeSet<&'a str>,
-    /// When the search's budget runs out.
-    pub deadline: Option<Instant>,
+    /// What the search's budget allows now.
+    pub allowance: Allowance,
 }
 
 /// The tests that repeat an experiment.
@@ -56,22 +56,20 @@ impl<'a> Suite<'a> {
             calm,
             dependencies,
             quick_tests,
-            deadline: None,
+            allowance: Allowance::default(),
         }
     }
 
-    pub(crate) fn has_time_for(&self, duration: Duration) -> bool {
-        self.deadline
-            .is_none_or(|deadline| Instant::now() + duration < deadline)
-    }
-
-    /// The time that must be left for an experiment to be worth starting.
-    pub(crate) fn least_time(&self, experiment: &Experiment) -> Duration {
-        if experiment.has_any(&[Kind::Hang]) {
+    /// Whether enough time is left for an experiment to be worth starting.
+    pub(crate) fn can_start(&self, experiment: &Experiment) -> bool {
+        let least_time = if experiment.has_any(&[Kind::Hang]) {
             HANG_TIME
         } else {
             self.calm_time(&experiment.test)
-        }
+        };
+        self.allowance
+            .deadline_for(experiment)
+            .is_none_or(|deadline| Instant::now() + least_time < deadline)
     }
 
     /// How long a test took in the calm run.
@@ -114,7 +112,7 @@ impl<'a> Suite<'a> {
         )
     }
 
-    /// A run of these tests without faults.
+    /// A run of these tests without faults. It is never cut short, because its tests would then count as failed.
     pub(crate) fn calm_setup(&self, ids: &BTreeSet<&str>, speed: Speed) -> Setup {
         let watched = ids
             .iter()
@@ -124,7 +122,7 @@ impl<'a> Suite<'a> {
             plan: Plan::CALM,
             selection: self.select(ids),
             watched,
-            deadline: self.deadline,
+            deadline: None,
             speed,
         }
     }

@@ -647,21 +647,3 @@ fn a_lag_that_hid_nothing_is_lengthened_once() {
             .is_none()
     );
 }
-
-#[test]
-fn the_faults_of_a_site_whose_finding_is_to_be_accepted_come_first() {
-    let (_, mut queue) = library(3);
-    let site = Site {
-        line: "bills.js:2".to_owned(),
-        method: "sendTransaction".to_owned(),
-    };
-    queue.favor(&site);
-    let first = std::iter::from_fn(|| queue.take(|_| true)).take_while(|experiment| experiment.site == site);
-    let labels: Vec<_> = first.map(|experiment| experiment.label()).collect();
-    assert!(
-        ["gateway-timeout", "lost-response"]
-            .iter()
-            .all(|label| labels.contains(&label.to_string())),
-        "{labels:?}"
-    );
-}

@@ -38,15 +38,10 @@ pub(super) fn diagnose<'b>(
     let mut ids = suspects.clone();
     ids.extend(suspects.iter().flat_map(|id| suite.dependencies.needed_by(id)));
     let setup = suite.calm_setup(&ids, Speed::RealTime);
-    let time = ids.iter().map(|id| suite.calm_time(id)).sum();
 
     let (broken, unexplained) = isolate(suspects, &mut |differences| {
         show_progress("mainnet");
-        if !suite.has_time_for(time) {
-            return Ok(None);
-        }
-        let trial = job.run(&setup, differences)?;
-        Ok(if trial.is_cut_short { None } else { Some(trial) })
+        job.run(&setup, differences)
     })?;
     if let Some(first) = unexplained.first() {
         let tests = counted(unexplained.len(), "test");
@@ -61,8 +56,8 @@ pub(super) fn diagnose<'b>(
         .collect()
 }
 
-/// Runs the tests with these differences. `None` if the time has run out.
-type Attempt<'a> = dyn FnMut(&[Difference]) -> anyhow::Result<Option<Trial>> + 'a;
+/// Runs the tests with these differences.
+type Attempt<'a> = dyn FnMut(&[Difference]) -> anyhow::Result<Trial> + 'a;
 
 /// A test that fails with one difference alone, and its part of the run that showed it.
 struct BrokenTest<'b> {
@@ -78,23 +73,19 @@ fn isolate<'b>(
     attempt: &mut Attempt<'_>,
 ) -> anyhow::Result<(Vec<BrokenTest<'b>>, BTreeSet<&'b str>)> {
     let mut broken = Vec::new();
-    let Some(with_all) = attempt(&Difference::ALL)? else {
-        return Ok((broken, unexplained));
-    };
+    let with_all = attempt(&Difference::ALL)?;
     unexplained.retain(|id| has_broken(&with_all, id));
     if unexplained.is_empty() {
         return Ok((broken, unexplained));
     }
-    let Some(with_none) = attempt(&[])? else {
-        return Ok((broken, unexplained));
-    };
+    let with_none = attempt(&[])?;
     unexplained.retain(|id| with_none.has_passed(id));
 
     for difference in Difference::ALL {
         if unexplained.is_empty() {
             break;
         }
-        let Some(trial) = attempt(&[difference])? else { break };
+        let trial = attempt(&[difference])?;
         let tests_in_run = trial.results.tests.len();
         for id in unexplained.extract_if(.., |id| has_broken(&trial, id)) {
             broken.push(BrokenTest {
@@ -226,17 +217,13 @@ mod tests {
     #[test]
     fn a_difference_is_named_only_if_it_alone_breaks_the_test() {
         let tests = BTreeSet::from(["rent", "blockhash", "two at once", "a shortcut", "running alone"]);
-        let (broken, unexplained) =
-            isolate(tests.clone(), &mut |differences| Ok(Some(run_of(differences)))).expect("no error");
+        let (broken, unexplained) = isolate(tests, &mut |differences| Ok(run_of(differences))).expect("no error");
         let named: Vec<_> = broken.iter().map(|broken| (broken.difference, broken.test)).collect();
         assert_eq!(
             named,
             [(Difference::Rent, "rent"), (Difference::BlockhashLifetime, "blockhash")]
         );
         assert_eq!(unexplained, ["two at once"].into());
-
-        let (broken, unexplained) = isolate(tests.clone(), &mut |_| Ok(None)).expect("no error");
-        assert!(broken.is_empty() && unexplained == tests);
     }
 
     #[test]

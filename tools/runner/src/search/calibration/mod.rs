@@ -14,7 +14,7 @@ use crate::{
     reporter::show_progress,
     trial::{Job, Setup, Trial},
 };
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 use sundog_reports::queries::text::counted;
 use sundog_terminal::tell;
 
@@ -119,7 +119,7 @@ impl<'a, 'b> Calibration<'a, 'b> {
 
     /// The tests that mainnet's rent, consensus or blockhash lifetime breaks. Only the first shard looks for the cause.
     pub(crate) fn try_mainnet(&mut self, suite: &Suite<'b>, first: &mut Job<'a>) -> anyhow::Result<Vec<Breakage>> {
-        if self.mainnet_suspects.is_none() && suite.has_time_for(Duration::ZERO) {
+        if self.mainnet_suspects.is_none() {
             show_progress("mainnet");
             let trial = first.run(&suite.calm_setup(&suite.quick_tests, Speed::Instant), &Difference::ALL);
             let trial = self.tolerate_error(first, trial)?;
@@ -155,16 +155,12 @@ impl<'a, 'b> Calibration<'a, 'b> {
         let all = suite.quick_tests.clone();
         let calm = suite.calm_setup(&all, Speed::Instant);
         let mut passed = all.clone();
-        if self.tolerant_tests.is_none() && suite.has_time_for(Duration::ZERO) {
+        if self.tolerant_tests.is_none() {
             self.error = None;
             passed = suite.unchanged_in(&self.run_beside_calm_run(suite, first, &calm)?);
         }
         if let Some(side_by_side) = &self.tolerant_tests {
             passed = &passed & side_by_side;
-        }
-
-        if !suite.has_time_for(Duration::ZERO) {
-            return Ok(Vec::new());
         }
 
         // The copies of the suite may have disturbed each other, so see whether more tests pass alone.

@@ -24,6 +24,12 @@ struct Applied {
     renewed: Instant,
 }
 
+/// The order with which a node's faults were cleared.
+struct Cleared {
+    order: u64,
+    at: Instant,
+}
+
 /// Which nodes are sent their rules.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Audience {
@@ -45,10 +51,12 @@ pub(super) struct Dispatch {
     operator: Option<Operator>,
     /// Tells this console from another with the same key.
     console: u64,
-    /// The number of the latest rules that each member was sent.
+    /// The number of the latest rules that each member was sent, whether it accepted them or not.
     orders: BTreeMap<Pubkey, u64>,
     /// For the members that have faults.
     applied: BTreeMap<Pubkey, Applied>,
+    /// For the members whose faults this console has cleared.
+    cleared: BTreeMap<Pubkey, Cleared>,
 }
 
 impl Dispatch {
@@ -59,6 +67,7 @@ impl Dispatch {
             console: u64::from_le_bytes(random),
             orders: BTreeMap::new(),
             applied: BTreeMap::new(),
+            cleared: BTreeMap::new(),
         }
     }
 
@@ -97,15 +106,22 @@ impl Dispatch {
         failures
     }
 
-    /// Whether this console has given a node faults since the rules that its report has.
+    /// Whether the faults in a node's report are this console's: it has some in force, or the report is older than the
+    /// order that cleared them.
     pub(super) fn has_given_faults(&self, member: &Member) -> bool {
         let reported = member.report().and_then(|report| report.fault_order);
-        self.applied.contains_key(&member.identity) || self.orders.get(&member.identity).copied() > reported
+        // A node that restarts counts from 0 again, so a lower number only means an older report for a short time.
+        let is_report_outdated = self
+            .cleared
+            .get(&member.identity)
+            .is_some_and(|cleared| reported < Some(cleared.order) && cleared.at.elapsed() < LEASE);
+        self.applied.contains_key(&member.identity) || is_report_outdated
     }
 
     fn plan(&mut self, network: &Network, members: &[Member], audience: Audience) -> Vec<Delivery> {
         let is_member = |identity: &Pubkey| members.iter().any(|member| member.identity == *identity);
         self.orders.retain(|identity, _| is_member(identity));
+        self.cleared.retain(|identity, _| is_member(identity));
         self.applied
             .retain(|identity, applied| is_member(identity) && applied.renewed.elapsed() < LEASE);
 
@@ -156,6 +172,7 @@ impl Dispatch {
                 let (order, rules) = (rules.order, Rules { order: 0, ..rules });
                 if rules == Rules::default() {
                     self.applied.remove(&identity);
+                    self.cleared.insert(identity, Cleared { order, at: renewed });
                 } else {
                     self.applied.insert(identity, Applied { rules, order, renewed });
                 }
@@ -307,5 +324,27 @@ mod tests {
 
         members[1].observation.as_mut().unwrap().contact.gossip = ([10, 0, 0, 9], 8_000).into();
         assert_eq!(round(&members, false), "Ar");
+    }
+
+    #[test]
+    fn only_an_order_that_a_node_accepts_makes_its_faults_the_consoles_own() {
+        let (members, mut dispatch) = (members(), Dispatch::new(None));
+        let mut heal = |outcome: Result<Accepted, OrderError>| {
+            for delivery in dispatch.plan(&Network::default(), &members, Audience::All) {
+                dispatch.record(delivery, &outcome);
+            }
+            dispatch.has_given_faults(&members[0])
+        };
+
+        assert!(!heal(Err(OrderError::Refused {
+            reason: "held".to_owned(),
+            explanation: String::new(),
+        })));
+        assert!(!heal(Err(OrderError::OtherIdentity(([10, 0, 0, 1], 8_000).into()))));
+        assert!(heal(Ok(serde_json::from_str(r#"{"order": 6}"#).unwrap())));
+
+        // The node has restarted, and its number stays low.
+        dispatch.cleared.values_mut().for_each(|cleared| cleared.at -= LEASE);
+        assert!(!dispatch.has_given_faults(&members[0]));
     }
 }

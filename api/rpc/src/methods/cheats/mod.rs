@@ -46,7 +46,8 @@ pub(crate) fn is_cheatcode(method: &str) -> bool {
 }
 
 fn cheater(chain: &dyn Chain) -> Result<&dyn Cheater, RpcError> {
-    let hint = "Method not found: cheatcodes need a chain created with `sundog localnet --cheatcodes --reset`";
+    let hint = "Method not found: cheatcodes need a chain created with `sundog localnet --cheatcodes --reset`, or \
+                with `sundog genesis --cheatcodes` and a node that has its --faucet";
     chain
         .cheater()
         .ok_or_else(|| RpcError::new(crate::error::METHOD_NOT_FOUND, hint))

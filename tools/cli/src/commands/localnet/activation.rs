@@ -23,7 +23,6 @@ const HALT_TIME: Duration = Duration::from_secs(120);
 
 /// Requests a gate, and says when it takes effect.
 pub(super) fn run(layout: &Layout, called: &Invocation, request: &Activation) -> anyhow::Result<()> {
-    let client = cheats::client(layout)?;
     check_builds(&Cluster::read(&layout.cluster())?)?;
     let report = newest(layout, &query::features())?;
     let address = gate_address(&request.gate, report.rules.parse()?).map_err(anyhow::Error::msg)?;
@@ -39,7 +38,9 @@ pub(super) fn run(layout: &Layout, called: &Invocation, request: &Activation) ->
     }
 
     let params = json!([text, {"travel": request.travel}]);
-    progress::during("waiting for finality", || client.request::<Value>(METHOD, &params))?;
+    progress::during("waiting for finality", || {
+        cheats::request::<Value>(layout, METHOD, &params)
+    })?;
     let gate = if request.waits() {
         await_effect(layout, &text)?
     } else {

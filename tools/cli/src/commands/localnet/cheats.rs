@@ -1,8 +1,8 @@
 //! Cheatcodes from the command line. They are the RPC calls that a test would make.
 
-use crate::query::member;
 use anyhow::{bail, ensure};
 use clap::Args;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
@@ -11,9 +11,14 @@ use std::{
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
 use sundog_client::{Client, WithContext};
-use sundog_console::{Layout, nodes::Nodes};
+use sundog_console::{
+    Layout,
+    cluster::Cluster,
+    nodes::{Nodes, none_awake},
+};
 use sundog_localnet::genesis::accounts::program;
 use sundog_reports::queries::{features::GateState, query};
+use sundog_rpc::error::METHOD_NOT_FOUND;
 use sundog_runtime::genesis::check_program;
 use sundog_scenario::Cheating;
 use sundog_storage::files;
@@ -37,8 +42,22 @@ pub(crate) struct ExportArgs {
     programs: bool,
 }
 
-pub(super) fn client(layout: &Layout) -> anyhow::Result<Client> {
-    Ok(Client::with_timeout(&member::any_rpc(layout)?, TIMEOUT).as_app())
+/// Calls a cheatcode on the first running node that serves it. All nodes of a localnet do, but on other clusters only
+/// those that have the faucet's key.
+pub(super) fn request<T: DeserializeOwned>(layout: &Layout, method: &str, params: &Value) -> anyhow::Result<T> {
+    let cluster = Cluster::read(&layout.cluster())?;
+    ensure!(cluster.own_awake().next().is_some(), none_awake(&cluster));
+
+    for node in cluster.own_awake() {
+        match Client::with_timeout(&node.rpc, TIMEOUT)
+            .as_app()
+            .request(method, params)
+        {
+            Err(error) if cluster.console.is_some() && error.code() == Some(METHOD_NOT_FOUND) => {}
+            result => return Ok(result?),
+        }
+    }
+    bail!("a node signs each cheat with the faucet's key, and no running node has it; restart one with --faucet FILE")
 }
 
 /// Applies a cheat, and says so once it has had its effect.
@@ -53,9 +72,8 @@ pub(crate) fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
     }
     let cheat = cheating.cheat()?;
     let (method, params) = call_of(cheat.clone())?;
-    let client = client(layout)?;
     let result = progress::during("waiting for finality", || {
-        client.request(&format!("surfnet_{method}"), &params)
+        request(layout, &format!("surfnet_{method}"), &params)
     })?;
     say(confirmation(&cheat, &result));
     Ok(())
@@ -189,13 +207,12 @@ fn call_of(cheat: Cheat) -> anyhow::Result<(&'static str, Value)> {
 
 /// Writes the chain's accounts to a file for `--snapshot`.
 pub(crate) fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
-    let client = client(layout)?;
     let filter = json!({"includeProgramAccounts": args.programs, "excludeSysvars": true, "excludeFeatureGates": true});
     let spinner = progress::Spinner::start("reading the accounts");
     let accounts = settled(|after| {
         let config =
             json!({"filter": filter, "page": {"after": after.map(|key| key.to_string()), "bytes": PAGE_BYTES}});
-        let page: WithContext<Accounts> = client.request("surfnet_exportSnapshot", &json!([config]))?;
+        let page: WithContext<Accounts> = request(layout, "surfnet_exportSnapshot", &json!([config]))?;
         Ok(page.value)
     })?;
     files::write_json(&meant(&args.file), &accounts)?;

@@ -317,11 +317,11 @@ fn only_the_operators_console_is_obeyed_and_its_faults_expire_when_it_is_killed(
             .contains("has faults from another console")
     );
 
-    assert!(
-        cluster
-            .ask("status --measure 2 --dir watcher")
-            .contains("node-0 has faults from another console")
-    );
+    // The refused order has changed nothing in what the second console reports.
+    for console in ["watcher", "second"] {
+        let status = cluster.ask(&format!("status --measure 2 --dir {console}"));
+        assert!(status.contains("node-0 has faults from another console"), "{status}");
+    }
 
     drop(console);
     assert!(cluster.refusal("status").contains("has ended, so its faults expire"));
@@ -414,4 +414,43 @@ fn stake_is_not_removed_just_after_another_validator_has_died() {
         refusal.contains("1000 of the remaining 3000 SOL is with validators that do not vote"),
         "{refusal}"
     );
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_scenario_without_stakes_fits_a_small_cluster_and_the_remedy_for_a_refused_cheat_works() {
+    let mut cluster = Cluster::start(2, &["--cheatcodes"]);
+    let _console = cluster.console("localnet", COMMANDING);
+    let write = |text: &str| fs::write(cluster.hosts.file("mine.toml"), text).unwrap();
+
+    write(r#"step = [{ do = "run wallet", expect = "wallet prints 'now has 1001 SOL'" }, { do = "status" }]"#);
+    let script = format!("'{}' airdrop 1 \"$ANCHOR_WALLET\"", program().display());
+    fs::write(cluster.hosts.file("wallet.sh"), script).unwrap();
+    let ended = cluster.run("scenario run mine.toml --on cluster -- sh wallet.sh");
+    assert!(
+        ended.status.success() && !ended.stderr.contains("stakes"),
+        "{}{}",
+        ended.stdout,
+        ended.stderr
+    );
+    write("step = [{ do = 'skip 2' }]");
+    assert!(
+        cluster
+            .refusal("scenario run mine.toml --on cluster")
+            .contains("nodes are 0 to 1")
+    );
+
+    let cheat = format!("localnet set-account {} --lamports 1000000", Keypair::new().pubkey());
+    assert!(cluster.refusal(&cheat).contains("restart one with --faucet"));
+    drop(cluster.nodes.pop());
+    let node = cluster.start_node(1, "--faucet ../faucet.json");
+    let gossip = node.bound().gossip.to_string();
+    cluster.nodes.push(node);
+    until("the console follows the restarted node", || {
+        let listed = cluster.listed("localnet");
+        let is_back = |node: &Value| node["gossip"] == gossip && node["ended"].is_null();
+        listed["nodes"].as_array().unwrap().iter().any(is_back)
+    });
+    (0..2).for_each(|number| cluster.wait_for_new_block(number));
+    cluster.ask(&cheat);
 }

@@ -1,15 +1,18 @@
-//! Scenarios that run the user's command, or give settings to single nodes.
+//! Scenarios that run the user's command or `sundog localnet` commands, or give settings to single nodes.
 
-use crate::support::{Ended, run, until};
-use std::{fs, path::Path};
+use crate::support::{Ended, program, run, until};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 use sundog_os::kernel::process;
+use sundog_storage::files;
 
 /// The command of these tests. Its first argument chooses what it does.
 const APP: &str = r#"
 case $1 in
 serve) trap 'echo bye; exit 0' TERM; sleep 600 & echo $! >"$2"; echo "listening <$SOLANA_RPC_URL>"; wait ;;
 show) shift; printf '[%s]' "$@"; grep -c ledger-slots "$SUNDOG_CLUSTER" ;;
-wallet) test -s "$ANCHOR_WALLET" ;;
+wallet) "$2" airdrop 1 "$ANCHOR_WALLET" --url "$ANCHOR_PROVIDER_URL" ;;
 fail) echo 'out of funds' >&2; exit 3 ;;
 esac"#;
 const CLUSTER: &str = "[cluster]\nnodes = 1\n[rules]\nprotocol = 'alpenglow'\n";
@@ -41,8 +44,8 @@ fn steps_start_run_and_stop_the_command_and_its_output_is_reported_beside_them()
         do = "run check -- show 'Two Words' $HOME * ;"
         expect = "check prints '[Two Words][$HOME][*][;]1'"
         [[step]]
-        do = "run anchor -- wallet"
-        expect = "anchor exits with 0"
+        do = "run anchor -- wallet '{}'"
+        expect = "anchor prints 'now has 1001 SOL'"
         [[step]]
         do = "run broke -- fail"
         expect = "broke exits with 3"
@@ -50,7 +53,8 @@ fn steps_start_run_and_stop_the_command_and_its_output_is_reported_beside_them()
         when = "server is running"
         do = "stop server"
         expect = "server exits with 0""#,
-        pid_file.display()
+        pid_file.display(),
+        program().display()
     );
 
     let ended = scenario(
@@ -110,7 +114,7 @@ fn a_scenario_file_alone_runs_no_command_and_mismatches_are_refused_early() {
     let directory = tempfile::tempdir().expect("a directory");
     let step = |deed: &str| format!("[[step]]\ndo = '{deed}'");
     let setting = |line: &str| format!("slots = 5\n[cluster.settings.node-0]\n{line}");
-    let cases: [(String, &[&str], bool, &str); 10] = [
+    let cases: [(String, &[&str], bool, &str); 15] = [
         (step("run app"), &["--on", "localnet"], false, "add that after `--`"),
         (step("run app"), &[], false, "add that after `--`"),
         (
@@ -126,7 +130,32 @@ fn a_scenario_file_alone_runs_no_command_and_mismatches_are_refused_early() {
             step("restart 1 --binary /bin/true"),
             &["--on", "localnet"],
             false,
-            "cannot change a node's binary",
+            "cannot name a program",
+        ),
+        (step("restart 1 --binary next"), &[], false, "pass --binary next=FILE"),
+        (
+            step("kill 1"),
+            &["--binary", "next=/bin/sh"],
+            false,
+            "no scenario runs the build `next`",
+        ),
+        (
+            step("add --set operator=1"),
+            &["--on", "localnet"],
+            false,
+            "a scenario file cannot set",
+        ),
+        (
+            step("save-dashboard"),
+            &["--on", "localnet"],
+            false,
+            "pass --report DIR",
+        ),
+        (
+            step("save one"),
+            &[],
+            false,
+            "the simulator cannot run `save one`; use --on localnet",
         ),
         (setting("workers = 1"), &[], false, "only a localnet can give settings"),
         (
@@ -151,4 +180,100 @@ fn a_scenario_file_alone_runs_no_command_and_mismatches_are_refused_early() {
         );
         assert!(!ended.stdout.contains("serves RPC"), "{text}");
     }
+}
+
+#[test]
+fn the_users_own_wallet_is_funded_and_a_rule_about_one_run_does_not_excuse_the_next() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let wallet = Keypair::new();
+    files::write_keypair(&directory.path().join("id.json"), &wallet, false).expect("it is written");
+    let steps = format!(
+        r#"
+        [[step]]
+        when = "the balance of {} is 1000 SOL"
+        do = "run check"
+        expect = "check fails"
+        [[step]]
+        do = "run check""#,
+        wallet.pubkey()
+    );
+    fs::write(directory.path().join("twice.toml"), format!("{CLUSTER}{steps}")).expect("it is written");
+
+    let mut command = Command::new(program());
+    command.args(["scenario", "run", "twice.toml", "--", "false"]);
+    let output = command
+        .current_dir(&directory)
+        .env("ANCHOR_WALLET", "id.json")
+        .output()
+        .expect("it starts");
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).expect("UTF-8"));
+    assert!(
+        stdout.contains("passed: check fails") && stderr.contains("breaks `no command fails`"),
+        "{stdout}{stderr}"
+    );
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_rolling_upgrade_runs_the_builds_that_the_command_line_names() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let starts = directory.path().join("starts");
+    let builds = ["old", "next"].map(|name| {
+        let file = directory.path().join(name);
+        let script = format!(
+            "#!/bin/sh\ncase $* in *--identity*) echo {name} >>'{}' ;; esac\nexec '{}' \"$@\"\n",
+            starts.display(),
+            program().display()
+        );
+        fs::write(&file, script).expect("it is written");
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).expect("it is ours");
+        format!("--binary={name}={}", file.display())
+    });
+    let file = r#"
+        cluster = { stakes = [500, 500, 500, 500], binary = "old", slot-ms = 200 }
+        load.rate = 5
+        step = [{ do = "restart --rolling --binary next --set workers=1" }]
+        rules.end = ["all accepted transfers land or expire"]"#;
+
+    let ended = scenario(directory.path(), file, &[&builds[0], &builds[1]], false);
+    assert!(ended.status.success(), "{}{}", ended.stdout, ended.stderr);
+    let starts = fs::read_to_string(starts).expect("the builds wrote it");
+    assert_eq!(starts, "old\n".repeat(4) + &"next\n".repeat(4));
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn steps_save_restore_inspect_stop_and_start_a_localnet_and_move_an_identity() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let reports = directory.path().join("reports");
+    let file = r#"
+        cluster.stakes = [1000, 100]
+        rules.always = ["finalized on node-0 within 400 slots"]
+        step = [
+            { do = "airdrop 2 WALLET" },
+            { do = "save paid", when = "a new block is finalized" },
+            { do = "airdrop 3 WALLET", expect = "the balance of WALLET is 5 SOL" },
+            { do = "restore paid", when = "a new block is finalized", expect = "the balance of WALLET is 2 SOL" },
+            { do = "export-snapshot accounts.json" },
+            { do = "add --stake 50 --set ledger-slots=512", expect = "a new block is confirmed on node-2" },
+            { do = "add", expect = "a new block is confirmed on node-3" },
+            { do = "set-identity 1 unstaked" },
+            { do = "set-identity 3 node-1", expect = "node-3 votes" },
+            { do = "stop", expect = "node-0 is down" },
+            { do = "start", expect = "a new block is confirmed" },
+            { do = "status --measure 1" },
+            { do = "logs 0 -n 1" },
+            { do = "dashboard" },
+            { do = "save-dashboard now.html" },
+        ]"#;
+    let wallet = Keypair::new().pubkey().to_string();
+
+    let flags = ["--on", "localnet", "--report", reports.to_str().expect("UTF-8")];
+    let ended = scenario(directory.path(), &file.replace("WALLET", &wallet), &flags, false);
+    assert!(ended.status.success(), "{}{}", ended.stdout, ended.stderr);
+    for line in ["`sundog localnet restore paid` returns to it", "delegated 50 SOL"] {
+        assert!(ended.stdout.contains(line), "{line}: {}", ended.stdout);
+    }
+    let accounts = fs::read_to_string(reports.join("app/accounts.json")).expect("a snapshot");
+    assert!(accounts.contains(&wallet) && reports.join("app/now.html").is_file());
 }

@@ -315,3 +315,36 @@ fn a_cluster_split_in_half_by_a_duplicate_block_has_not_recovered() {
         (true, Verdict::Unchecked, None)
     );
 }
+
+#[test]
+fn a_rolling_restart_starts_with_the_nodes_that_are_down_and_then_takes_the_smallest_first() {
+    for protocol in ["tower", "alpenglow"] {
+        let file = format!(
+            "cluster.stakes = [520, 500, 510, 530]
+             step = [{{ do = 'kill 3' }}, {{ after = '8 slots', do = 'restart --rolling' }}]
+             rules = {{ protocol = '{protocol}', always = ['confirmed within 24 slots'] }}"
+        );
+        let report = play(&file, Defect::None);
+        assert_eq!(report.broken, None);
+
+        let restarts = Vec::from_iter(report.log.iter().filter(|(_, line)| line.starts_with("restarting")));
+        let order = Vec::from_iter(
+            restarts
+                .iter()
+                .map(|(_, line)| line.trim_start_matches("restarting node-")),
+        );
+        assert_eq!(order, ["3", "1", "2", "0"]);
+        assert!(restarts.is_sorted_by(|(earlier, _), (later, _)| earlier < later));
+    }
+}
+
+#[test]
+fn stop_and_start_without_a_node_apply_to_the_whole_cluster() {
+    let file = "cluster.nodes = 2
+        step = [
+            { do = 'stop' },
+            { when = 'node-0 is down within 1 slot', expect = 'node-1 is down within 1 slot' },
+            { do = 'start', expect = 'a new block is confirmed' },
+        ]";
+    assert_eq!(play(file, Defect::None).broken, None);
+}

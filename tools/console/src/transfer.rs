@@ -3,8 +3,9 @@
 use crate::{
     Layout,
     cluster::{Cluster, ClusterNode},
+    nodes::none_awake,
 };
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{cmp::Reverse, path::Path, time::Duration};
@@ -21,6 +22,8 @@ const LEADS_SOON_SLOTS: u64 = 4;
 const CURRENT_SLOTS: u64 = 4;
 /// A node that takes longer to name its slot counts as behind.
 const SLOT_TIMEOUT: Duration = Duration::from_secs(2);
+/// About as long as a blockhash is valid.
+const FUNDING_TIMEOUT: Duration = Duration::from_secs(60);
 /// More compute units than a transfer needs.
 const TRANSFER_UNITS: u32 = 10_000;
 
@@ -83,6 +86,22 @@ pub fn airdrop(cluster: &Cluster, client: &Client, recipient: &Pubkey, lamports:
     ));
     let transfer = payments::signed(&faucet, &instructions, client.latest_blockhash()?.value.blockhash);
     Ok(client.send_transaction(&encode_transaction(&transfer), Preflight::Confirmed, None)?)
+}
+
+/// Airdrops to an account, and waits until that is confirmed.
+///
+/// # Errors
+/// If no node takes the airdrop, or it does not succeed in time.
+pub fn fund(cluster: &Cluster, recipient: &Pubkey, lamports: u64) -> anyhow::Result<()> {
+    let client = Client::new(&cluster.own_awake().next().with_context(|| none_awake(cluster))?.rpc);
+    let signature = airdrop(cluster, &client, recipient, lamports)?;
+    let status = client.confirm(&signature, FUNDING_TIMEOUT)?;
+    let status = status
+        .context("the airdrop was not confirmed; `sundog localnet status` shows whether the cluster has halted")?;
+    match status.err {
+        Some(error) => bail!("the airdrop failed with {error}; check the faucet's balance"),
+        None => Ok(()),
+    }
 }
 
 /// A node that could take the transfer.

@@ -43,6 +43,7 @@ pub use embedded::{
     hosted,
     stage::LocalStage,
     stand_in,
+    supplies::Supplies,
     temporary::OwnLocalnet,
 };
 pub use flags::{

@@ -1,13 +1,13 @@
 //! What a step does: something to the cluster, or something that an app would.
 
-use crate::{Cheating, CommandStep};
+use crate::{Cheating, CommandStep, Operation};
 use std::{fmt, str::FromStr};
-use sundog_faults::{Order, Refusal, in_words, notation, refuse};
+use sundog_faults::{Order, Refusal, in_words, notation};
 
 /// The `do` of a step.
 #[derive(Clone, Debug, PartialEq, clap::Subcommand)]
 pub enum Action {
-    /// A `sundog localnet` command.
+    /// A fault command of `sundog localnet`.
     #[command(flatten)]
     Order(Order),
     /// Signs or re-signs the transfer with this name.
@@ -29,6 +29,9 @@ pub enum Action {
     /// Runs, starts or stops the user's command. It has a grammar of its own.
     #[command(skip)]
     Command(CommandStep),
+    /// Another `sundog localnet` command. Some share their names with orders, so it has a grammar of its own too.
+    #[command(skip)]
+    Operation(Operation),
 }
 
 /// How a transfer is signed.
@@ -56,21 +59,20 @@ impl FromStr for Action {
     type Err = Refusal;
 
     fn from_str(line: &str) -> Result<Self, Refusal> {
+        // Addresses and names are case-sensitive.
+        let exact = line.trim().trim_start_matches("sundog localnet");
+        if let Some(operation) = Operation::read(exact) {
+            return operation.map(Self::Operation);
+        }
         if CommandStep::is_meant_by(line) {
             return Ok(Self::Command(line.parse()?));
         }
-        // Addresses are case-sensitive.
-        let exact = line.trim().trim_start_matches("sundog localnet");
         if exact
             .split_whitespace()
             .next()
             .is_some_and(<Cheating as clap::Subcommand>::has_subcommand)
         {
             return Order::read(exact);
-        }
-        let is_setup = |word: &str| ["--binary", "--set"].contains(&word.split('=').next().unwrap_or_default());
-        if line.split_whitespace().any(is_setup) {
-            refuse!("a step cannot change a node's binary or settings; put settings under [cluster.settings.node-N]");
         }
         Order::read(line.to_lowercase().trim().trim_start_matches("sundog localnet"))
     }
@@ -83,6 +85,7 @@ impl fmt::Display for Action {
             Self::Order(order) => order.fmt(f),
             Self::Cheat(cheating) => cheating.fmt(f),
             Self::Command(step) => step.fmt(f),
+            Self::Operation(operation) => operation.fmt(f),
             Self::Sign(Signing {
                 name,
                 node,

@@ -37,6 +37,11 @@ impl<'a> Always<'a> {
         }
     }
 
+    /// Measures progress from here on, because the chain was rolled back.
+    pub(crate) fn start_over(&mut self, since: Since) {
+        self.since = since;
+    }
+
     /// Whether the rule has not held yet, and still has time to.
     pub(crate) fn is_pending(&self, slot: u64) -> bool {
         !self.has_held && slot <= self.deadline()

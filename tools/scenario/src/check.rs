@@ -1,12 +1,13 @@
 //! What can be found wrong in a scenario without playing it.
 
 use crate::{
-    Action, CommandStep, Consensus, Rule, Scenario, Step,
+    Action, CommandStep, Consensus, Identity, Operation, Restart, Rule, Scenario, Step,
     action::Signing,
+    operation::binary_name,
     rule::{Fact, When},
 };
 use std::{collections::BTreeSet, ops::RangeInclusive};
-use sundog_faults::{Act, FaultCommand, LinkFaults, Network, Refusal, refuse};
+use sundog_faults::{Act, FaultCommand, LinkFaults, Network, Refusal, Region, refuse};
 
 /// The longest run. The simulator keeps all of its blocks.
 pub(crate) const SLOTS_MAX: u64 = 100_000;
@@ -39,6 +40,7 @@ struct SoFar<'a> {
     transfers: BTreeSet<&'a str>,
     /// The names under which the user's command has been started.
     runs: BTreeSet<&'a str>,
+    saves: BTreeSet<&'a str>,
     has_load: bool,
     has_regions: bool,
 }
@@ -66,6 +68,9 @@ impl Scenario {
             .try_for_each(|stake| within("cluster.stakes", *stake, 1..=100_000_000))?;
         within("cluster.slot-ms", self.cluster.slot_ms, 20..=10_000)?;
         within("cluster.slots-per-epoch", self.cluster.slots_per_epoch, 32..=1_000_000)?;
+        if let Some(name) = &self.cluster.binary {
+            at("cluster.binary", binary_name(name).map(drop).map_err(Refusal))?;
+        }
         within("slots", self.slots.unwrap_or(1), 1..=SLOTS_MAX)?;
         within("sim.loss", self.sim.loss, 0..=90)?;
         demand(
@@ -204,7 +209,9 @@ impl<'a> SoFar<'a> {
         let starts_command = step
             .command()
             .is_some_and(|command| !matches!(command, CommandStep::Stop { .. }));
-        let lasts = step.span.is_none() || step.verb().is_some_and(FaultCommand::lasts) || starts_command;
+        let stops_nodes = step.operation() == Some(&Operation::Stop);
+        let lasts =
+            step.span.is_none() || step.verb().is_some_and(FaultCommand::lasts) || starts_command || stops_nodes;
         demand(
             &format!("{path}.for"),
             lasts,
@@ -225,6 +232,7 @@ impl<'a> SoFar<'a> {
                 self.runs.insert(step.name());
                 return Ok(());
             }
+            Action::Operation(operation) => return self.operation(operation),
             Action::Cheat(cheating) => {
                 self.transfers.insert(crate::cheating::NAME);
                 return cheating.payload().map(drop);
@@ -239,11 +247,38 @@ impl<'a> SoFar<'a> {
             refuse!("node-{node} must be down first; add a `stop {node}` step before this one");
         }
         match verb {
-            FaultCommand::Add(Some(_)) if !self.has_regions => {
-                refuse!("the cluster has no regions; list some under `cluster.regions`")
-            }
-            FaultCommand::Add(_) => self.nodes += 1,
+            FaultCommand::Add(region) => self.add_node(*region)?,
             FaultCommand::Act(node, Act::Kill | Act::Stop | Act::PowerCut { .. }) => self.down.extend([node]),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn add_node(&mut self, region: Option<Region>) -> Result<(), Refusal> {
+        if region.is_some() && !self.has_regions {
+            refuse!("the cluster has no regions; list some under `cluster.regions`");
+        }
+        self.nodes += 1;
+        Ok(())
+    }
+
+    fn operation(&mut self, operation: &'a Operation) -> Result<(), Refusal> {
+        match operation {
+            Operation::Restart(Restart { node: Some(node), .. }) | Operation::Logs { node, .. } => {
+                self.exists(*node)?
+            }
+            Operation::SetIdentity { node, identity, .. } => {
+                self.exists(*node)?;
+                if let Identity::Of(owner) = identity {
+                    self.exists(*owner)?;
+                }
+            }
+            Operation::Add { region, .. } => self.add_node(*region)?,
+            Operation::Stop => self.down.extend(0..self.nodes),
+            Operation::Save { name } => self.saves.extend([name.as_str()]),
+            Operation::Restore { name } if !self.saves.contains(name.as_str()) => {
+                refuse!("there is no save named `{name}` yet; add a `save {name}` step before this one")
+            }
             _ => {}
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! Whether a scenario may end with a halted cluster.
 
-use crate::{Broken, RECOVERS, Report, Rule, Scenario, Verdict, rule::Fact};
+use crate::{Broken, Operation, RECOVERS, Report, Rule, Scenario, Verdict, rule::Fact};
 
 /// The cluster still confirms and finalizes blocks when the run ends.
 pub const NO_HALT: &str = "no halt";
@@ -11,7 +11,7 @@ impl Scenario {
         let last_action = self
             .steps
             .iter()
-            .rposition(|step| step.verb().is_some())
+            .rposition(|step| step.verb().is_some() || step.operation().is_some_and(changes_nodes))
             .unwrap_or_default();
         let expected = self.steps[last_action..].iter().flat_map(|step| &step.expect);
         let is_stall = |rule: &Rule| {
@@ -23,6 +23,10 @@ impl Scenario {
         };
         self.rules.allow_halt || expected.chain(&self.rules.end).any(is_stall)
     }
+}
+
+const fn changes_nodes(operation: &Operation) -> bool {
+    !operation.is_remote() && !matches!(operation, Operation::Logs { .. } | Operation::Save { .. })
 }
 
 impl Broken {

@@ -11,7 +11,7 @@
 //! # Invariants
 //! - Steps and rules are the same code on every stage.
 //! - A rule that was not checked is never reported as held.
-//! - A file names no program. It can only add arguments to a command that its user supplies.
+//! - A file names no program and no path. It can only refer to the command and the builds that its user supplies.
 //! - A run that ends with a halted cluster fails, unless its file allows that.
 //!
 //! # What this crate does not know
@@ -30,6 +30,7 @@ mod file;
 mod forks;
 mod halt;
 mod measures;
+mod operation;
 mod picture;
 mod play;
 mod protocol;
@@ -50,6 +51,7 @@ pub use consensus::{Consensus, Without};
 pub use file::{At, Cluster, Load, Rules, Scenario, Sim, Step};
 pub use halt::NO_HALT;
 pub use measures::{Measures, Period};
+pub use operation::{Identity, Operation, Reference, Restart, Setup, key_and_value};
 pub use play::play;
 pub use protocol::Protocol;
 pub use read::FileError;

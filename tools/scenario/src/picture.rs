@@ -18,6 +18,8 @@ pub(crate) struct Seen {
     pub vote: Vote,
     /// The slot of its newest block.
     pub made: u64,
+    /// In any unit.
+    pub stake: u64,
 }
 
 impl Seen {
@@ -65,6 +67,10 @@ impl Picture {
             .map(|member| member.id)
             .zip(0..self.nodes.len())
             .collect();
+        for (seen, member) in self.nodes.iter_mut().zip(&batch.about.members) {
+            seen.stake = member.stake;
+        }
+
         for note in batch.notes {
             let Some(&node) = places.get(&note.node) else { continue };
             match note.what {
@@ -98,6 +104,14 @@ impl Picture {
     pub(crate) fn restart(&mut self) {
         self.nodes.iter_mut().for_each(|node| node.vote = Vote::default());
         self.root = None;
+    }
+
+    /// Forgets the whole chain, because its slots are about to get other blocks. What the nodes have said stays.
+    pub(crate) fn roll_back(&mut self) {
+        let mut empty = Self::new(self.nodes.len());
+        std::mem::swap(&mut empty.words, &mut self.words);
+        empty.events = self.events;
+        *self = empty;
     }
 
     /// Notes what a node has said.

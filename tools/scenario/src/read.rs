@@ -105,6 +105,12 @@ fn plain(message: &str) -> String {
 }
 
 impl Scenario {
+    /// Whether the text of a valid file lists its validators' stakes. Reading it fills in the usual ones otherwise.
+    #[must_use]
+    pub fn lists_stakes(text: &str) -> bool {
+        toml::from_str(text).is_ok_and(|written: Self| !written.cluster.stakes.is_empty())
+    }
+
     /// Turns the short ways to write things into the long ones.
     fn fill_in(&mut self) {
         if self.cluster.stakes.is_empty() {
@@ -155,6 +161,10 @@ always = [
             ("\"kill 2\"", "“kill 2”", 7, "do", "straight quotes"),
             ("kill 2", "kill 3", 7, "do", "nodes are 0 to 2"),
             ("kill 2", "corrupt 2", 7, "do", "`stop 2`"),
+            ("kill 2", "restore one", 7, "do", "`save one`"),
+            ("kill 2", "logs 3", 7, "do", "nodes are 0 to 2"),
+            ("kill 2", "add --binary ./next", 7, "do", "--binary next=FILE"),
+            ("nodes = 3", "binary = './old'", 2, "binary", "--binary next=FILE"),
             ("kill 2", "heal", 8, "for", "remove `for`"),
             ("is leader", "is king", 10, "when", "node-2 is leader"),
             ("rent is", "rant is", 12, "expect", "`send rant`"),

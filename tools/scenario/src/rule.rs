@@ -287,7 +287,7 @@ impl FromStr for Rule {
             && Code::from_name(name).is_none()
         {
             refuse!(
-                "`{name}` is not an event code; use one from the scenario guide, such as fork_switch or lost_tower"
+                "`{name}` is not an event code; use one from docs/reference/scenarios.md#event-codes, such as fork_switch or lost_tower"
             );
         }
         let Some(fact) = fact else {

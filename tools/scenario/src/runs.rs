@@ -1,12 +1,12 @@
 //! What the runs of the user's command have printed, and how they ended.
 
 use crate::{
-    CommandEvent, Rule,
+    CommandEvent, CommandStep, Rule, Scenario,
     rule::{Fact, Finding, RunFact},
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// A run that exits by itself with a failure breaks this, unless one of the file's rules expects that.
+/// A run that exits by itself with a failure breaks this, unless a rule about that run expects it.
 pub(crate) const NO_COMMAND_FAILS: &str = "no command fails";
 /// The most lines of output in a report. Rules still see those that follow.
 const LOGGED_LINES_MAX: usize = 10_000;
@@ -19,6 +19,8 @@ struct Run {
     is_stopped: bool,
     /// The slot in which its `for` stops it.
     stop_at: Option<u64>,
+    /// What the rules that are checked against this run ask of it.
+    expected: Vec<RunFact>,
     /// Those of the rules' phrases that it has printed.
     printed: BTreeSet<String>,
     last_line: Option<String>,
@@ -28,8 +30,10 @@ struct Run {
 #[derive(Default)]
 pub(crate) struct Runs {
     runs: BTreeMap<String, Run>,
-    /// The rules about runs, each with its run's name and whether it is negated.
-    rules: Vec<(String, RunFact, bool)>,
+    /// By name, for each run that is still to start: what its rules ask of it.
+    upcoming: BTreeMap<String, VecDeque<Vec<RunFact>>>,
+    /// The phrases that any rule looks for, by the name of its run.
+    phrases: BTreeMap<String, BTreeSet<String>>,
     logged_lines: usize,
 }
 
@@ -42,35 +46,63 @@ pub(crate) struct Reaction {
 }
 
 impl Runs {
-    /// No runs yet. It will watch for what these rules ask about.
-    pub(crate) fn new<'a>(rules: impl Iterator<Item = &'a Rule>) -> Self {
-        let about_run = |rule: &Rule| match &rule.fact {
-            Fact::Run(name, fact) => Some((name.clone(), fact.clone(), rule.is_denied)),
-            _ => None,
-        };
-        Self {
-            rules: rules.filter_map(about_run).collect(),
-            ..Self::default()
+    /// No runs yet. It will watch for what the scenario's rules ask about.
+    pub(crate) fn new(scenario: &Scenario) -> Self {
+        // In the order of play, each rule is about the latest run of its name.
+        let mut runs = Self::default();
+        for step in &scenario.steps {
+            step.when.iter().for_each(|rule| runs.watch(rule, 1));
+            if let Some(CommandStep::Run { name, .. } | CommandStep::Start { name, .. }) = step.command() {
+                runs.upcoming.entry(name.clone()).or_default().push_back(Vec::new());
+            }
+            step.expect.iter().for_each(|rule| runs.watch(rule, 1));
+        }
+        scenario.rules.end.iter().for_each(|rule| runs.watch(rule, 1));
+        scenario
+            .rules
+            .always
+            .iter()
+            .for_each(|rule| runs.watch(rule, usize::MAX));
+        runs
+    }
+
+    /// Notes a rule that is checked against so many of the latest runs of its name.
+    fn watch(&mut self, rule: &Rule, latest_runs: usize) {
+        let Fact::Run(name, fact) = &rule.fact else { return };
+        if let RunFact::Prints(phrase) = fact {
+            self.phrases.entry(name.clone()).or_default().insert(phrase.clone());
+        }
+
+        // Ruling out one status does not ask for any other.
+        if matches!(fact, RunFact::Exits(_) | RunFact::Fails) && !rule.is_denied {
+            let runs = self.upcoming.entry(name.clone()).or_default();
+            for expected in runs.iter_mut().rev().take(latest_runs) {
+                expected.push(fact.clone());
+            }
         }
     }
 
-    /// Begins a run, which replaces an earlier one of that name.
+    /// Begins the next run of a name, which replaces an earlier one.
     pub(crate) fn note_start(&mut self, name: &str, stop_at: Option<u64>) {
-        self.runs.insert(
-            name.to_owned(),
-            Run {
-                stop_at,
-                ..Run::default()
-            },
-        );
+        let expected = self.upcoming.get_mut(name).and_then(VecDeque::pop_front);
+        let run = Run {
+            stop_at,
+            expected: expected.expect("a step starts this run"),
+            ..Run::default()
+        };
+        self.runs.insert(name.to_owned(), run);
     }
 
-    /// Notes that a run is being stopped. Returns whether it had to be told.
-    pub(crate) fn note_stop(&mut self, name: &str) -> bool {
-        let Some(run) = self.runs.get_mut(name).filter(|run| run.exit.is_none()) else {
-            return false;
-        };
-        !std::mem::replace(&mut run.is_stopped, true)
+    /// Whether a run has neither exited nor been asked to.
+    pub(crate) fn needs_stop(&self, name: &str) -> bool {
+        self.is_running(name) && !self.runs[name].is_stopped
+    }
+
+    /// Notes that a run was still under way when it was asked to exit.
+    pub(crate) fn note_stop(&mut self, name: &str) {
+        if let Some(run) = self.runs.get_mut(name) {
+            run.is_stopped = true;
+        }
     }
 
     /// Whether it has started and not exited.
@@ -93,20 +125,20 @@ impl Runs {
     pub(crate) fn take(&mut self, name: &str, event: CommandEvent) -> Reaction {
         match event {
             CommandEvent::Printed(line) => Reaction {
-                log: self.take_line(name, line),
+                log: self.take_line(name, &line),
                 failure: None,
             },
             CommandEvent::Exited(status) => self.take_exit(name, status),
         }
     }
 
-    fn take_line(&mut self, name: &str, line: String) -> Option<String> {
+    fn take_line(&mut self, name: &str, line: &str) -> Option<String> {
         let run = self.runs.get_mut(name)?;
+        // Some tools color their output even in a pipe, as Vitest does in CI.
+        let line = console::strip_ansi_codes(line);
         let plain = Vec::from_iter(line.split_whitespace()).join(" ");
-        for (_, fact, _) in self.rules.iter().filter(|(about, ..)| about == name) {
-            if let RunFact::Prints(phrase) = fact
-                && plain.contains(phrase)
-            {
+        for phrase in self.phrases.get(name).into_iter().flatten() {
+            if plain.contains(phrase) {
                 run.printed.insert(phrase.clone());
             }
         }
@@ -130,11 +162,8 @@ impl Runs {
         };
         run.exit = Some(status);
 
-        let run = &self.runs[name];
-        let expects_it = |(about, fact, is_denied): &(String, RunFact, bool)| {
-            about == name && matches!(fact, RunFact::Exits(_) | RunFact::Fails) && run.meets(fact) != *is_denied
-        };
-        let is_failure = status != Some(0) && !run.is_stopped && !self.rules.iter().any(expects_it);
+        let is_expected = run.expected.iter().any(|fact| run.meets(fact));
+        let is_failure = status != Some(0) && !run.is_stopped && !is_expected;
         Reaction {
             log: Some(format!("{name} {}", run.state())),
             failure: is_failure.then(|| run.finding(name)),
@@ -192,9 +221,11 @@ impl Run {
 mod tests {
     use super::*;
 
+    /// Two runs of `app` are planned, the rules are about the first, and that one has started.
     fn started(rules: &[&str]) -> Runs {
-        let rules = Vec::from_iter(rules.iter().map(|rule| rule.parse::<Rule>().unwrap()));
-        let mut runs = Runs::new(rules.iter());
+        let rules: String = rules.iter().map(|rule| format!("{{ expect = \"{rule}\" }},")).collect();
+        let file = format!("step = [{{ do = 'start other' }}, {{ do = 'start app' }}, {rules} {{ do = 'run app' }}]");
+        let mut runs = Runs::new(&file.parse().unwrap());
         runs.note_start("app", None);
         runs
     }
@@ -221,11 +252,19 @@ mod tests {
             ],
             Some(1)
         ));
-        assert!(fails(&["app does not fail"], Some(1)));
+        for denial in [
+            "app does not fail",
+            "app does not exit with 0",
+            "app does not exit with 2",
+        ] {
+            assert!(fails(&[denial], Some(1)), "{denial}");
+        }
         assert!(!fails(&["app exits with 1"], Some(1)) && !fails(&["app fails"], None));
 
         let mut runs = started(&[]);
-        assert!(runs.note_stop("app") && !runs.note_stop("app"));
+        assert!(runs.needs_stop("app"));
+        runs.note_stop("app");
+        assert!(!runs.needs_stop("app"));
         let stopped = Reaction {
             log: Some("app was stopped".to_owned()),
             failure: None,
@@ -250,5 +289,36 @@ mod tests {
         );
         runs.note_start("app", None);
         assert!(!runs.find("app", &phrase).0);
+    }
+
+    #[test]
+    fn a_rule_excuses_only_the_run_that_it_is_checked_against() {
+        // What follows `do = 'run app'` in each of two steps, and whether each run's failure is excused.
+        for (first, second, excused) in [
+            ("expect = 'app fails'", "", [true, false]),
+            ("", "expect = 'app fails'", [false, true]),
+            ("", "when = 'app fails'", [true, false]),
+            ("", "[rules]\nend = ['app exits with 1']", [false, true]),
+            ("", "[rules]\nalways = ['app fails within 9 slots']", [true, true]),
+        ] {
+            let file = format!("[[step]]\ndo = 'run app'\n{first}\n[[step]]\ndo = 'run app'\n{second}");
+            let mut runs = Runs::new(&file.parse().unwrap());
+            let is_excused = |()| {
+                runs.note_start("app", None);
+                runs.take("app", CommandEvent::Exited(Some(1))).failure.is_none()
+            };
+            assert_eq!([(); 2].map(is_excused), excused, "{file}");
+        }
+    }
+
+    #[test]
+    fn output_is_matched_and_logged_without_its_colors() {
+        let mut runs = started(&["app prints 'Tests 1 passed'"]);
+        let logged = print(
+            &mut runs,
+            "\u{1b}[2m Tests \u{1b}[22m \u{1b}[1m\u{1b}[32m1 passed\u{1b}[39m",
+        );
+        assert_eq!(logged.unwrap(), "app |  Tests  1 passed");
+        assert!(runs.find("app", &RunFact::Prints("Tests 1 passed".to_owned())).0);
     }
 }

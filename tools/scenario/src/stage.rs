@@ -1,6 +1,6 @@
 //! What a scenario is played on.
 
-use crate::{Broken, CommandEvent};
+use crate::{Broken, CommandEvent, Operation};
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
@@ -70,6 +70,14 @@ pub trait Stage {
     /// As [`Self::act`].
     fn undo(&mut self, verb: &FaultCommand) -> Result<(), Refusal>;
 
+    /// Carries out a `sundog localnet` command, and returns the lines that it printed.
+    ///
+    /// # Errors
+    /// If the command fails, or the stage has no processes.
+    fn operate(&mut self, _operation: &Operation) -> Result<Vec<String>, Refusal> {
+        Err(Refusal("this stage has no processes; use a localnet".to_owned()))
+    }
+
     /// Waits for a new root everywhere and judges how long that took, if the stage can. `Ok(false)`: the cluster has
     /// halted in a way that the protocol permits. That fails the run unless the file has `allow-halt = true`.
     fn recover(&mut self) -> Option<Result<bool, Broken>> {
@@ -132,8 +140,11 @@ pub trait Stage {
         Err(Refusal("this stage cannot run your command; use a localnet".to_owned()))
     }
 
-    /// Asks a run to exit. It must report [`CommandEvent::Exited`] soon, whether it cooperates or not.
-    fn stop_command(&mut self, _name: &str) {}
+    /// Asks a run to exit. It must report [`CommandEvent::Exited`] soon, whether it cooperates or not. Returns false if
+    /// it has already exited by itself, and only the report of that is still to come.
+    fn stop_command(&mut self, _name: &str) -> bool {
+        false
+    }
 
     /// What the runs have done since the last call, by name and in order.
     fn command_events(&mut self) -> Vec<(String, CommandEvent)> {

@@ -72,16 +72,24 @@ impl Commands {
         Ok(())
     }
 
-    pub(crate) fn stop(&mut self, name: &str) {
-        if let Some(Run {
+    /// Returns false if the run has already exited.
+    pub(crate) fn stop(&mut self, name: &str) -> bool {
+        let Some(Run {
             group: Some(group),
+            child,
             deadline,
             ..
         }) = self.runs.get_mut(name)
-        {
-            group.terminate();
-            deadline.get_or_insert(Instant::now() + STOP_WAIT);
+        else {
+            return false;
+        };
+        if let Ok(Some(_)) = child.try_wait() {
+            return false;
         }
+
+        group.terminate();
+        deadline.get_or_insert(Instant::now() + STOP_WAIT);
+        true
     }
 
     pub(crate) fn events(&mut self) -> Vec<(String, CommandEvent)> {
@@ -221,7 +229,7 @@ mod tests {
             &[],
         );
         follow(&mut polite, "up");
-        polite.stop("app");
+        assert!(polite.stop("app"));
         assert_eq!(follow(&mut polite, ""), (vec!["bye".to_owned()], Some(Some(0))));
 
         let mut stubborn = shell("trap '' TERM; echo up; sleep 600", &[]);
@@ -229,5 +237,13 @@ mod tests {
         stubborn.stop("app");
         stubborn.runs.get_mut("app").unwrap().deadline = Some(Instant::now());
         assert_eq!(follow(&mut stubborn, ""), (Vec::new(), Some(None)));
+    }
+
+    #[test]
+    fn a_run_that_has_exited_unnoticed_cannot_be_stopped() {
+        let mut commands = shell("exit 3", &[]);
+        commands.runs.get_mut("app").unwrap().child.wait().unwrap();
+        assert!(!commands.stop("app"));
+        assert_eq!(follow(&mut commands, ""), (Vec::new(), Some(Some(3))));
     }
 }

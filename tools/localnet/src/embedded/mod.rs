@@ -4,6 +4,8 @@ mod commands;
 pub(crate) mod conditions;
 mod history;
 pub mod hosted;
+mod operations;
 pub(crate) mod stage;
 pub mod stand_in;
+pub(crate) mod supplies;
 pub(crate) mod temporary;

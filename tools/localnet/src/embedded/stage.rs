@@ -6,12 +6,18 @@ use crate::{
         self,
         setups::{Setups, check_is_free},
     },
-    embedded::{commands::Commands, history::History},
+    embedded::{
+        commands::Commands,
+        history::History,
+        operations,
+        supplies::{Files, Supplies, WALLET_VARIABLE},
+    },
 };
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{
     collections::BTreeMap,
+    path::PathBuf,
     time::{Duration, Instant},
 };
 use sundog_client::{Client, Preflight, RequestError, SignatureStatus, dashboard::Remote, scrape};
@@ -24,7 +30,7 @@ use sundog_console::{
 use sundog_faults::{FaultCommand, Refusal, notation::listed, refuse};
 use sundog_reports::telemetry::{Batch, Member, Recording};
 use sundog_rpc::Commitment;
-use sundog_scenario::{Broken, CommandEvent, Level, Life, Scenario, Sending, Stage};
+use sundog_scenario::{Broken, CommandEvent, Level, Life, Operation, Scenario, Sending, Stage};
 use sundog_storage::files;
 use sundog_types::{Hash, Pubkey, Signature};
 
@@ -42,6 +48,9 @@ enum Owner {
 pub struct LocalStage {
     /// Dropped first, so that the user's processes end before the cluster that they use.
     commands: Commands,
+    files: Files,
+    /// The funded keypair file that the user's command gets, if the scenario runs that.
+    wallet: Option<PathBuf>,
     layout: Layout,
     owner: Owner,
     pub cluster: Cluster,
@@ -116,6 +125,8 @@ impl LocalStage {
         let (nodes, calls) = Default::default();
         let mut stage = Self {
             commands: Commands::default(),
+            files: Files::new()?,
+            wallet: None,
             layout,
             owner,
             cluster,
@@ -129,9 +140,14 @@ impl LocalStage {
         Ok(stage)
     }
 
-    /// Supplies the command that the scenario's steps run: a program and its first arguments.
-    pub fn set_command(&mut self, words: Vec<String>) {
-        self.commands.words = words;
+    /// Takes what the scenario's steps refer to, and funds a wallet if they run the user's command.
+    pub fn supply(&mut self, scenario: &Scenario, supplies: Supplies) -> anyhow::Result<()> {
+        self.commands.words.clone_from(&supplies.command);
+        self.files.supplies = supplies;
+        if scenario.runs_command() {
+            self.wallet = Some(self.files.fund_wallet(&self.cluster)?);
+        }
+        Ok(())
     }
 
     /// The last minutes for the page, ending with the rule that was broken if one was.
@@ -292,6 +308,17 @@ impl Stage for LocalStage {
         self.ask(verb, &Request::Undo { line: verb.to_string() })
     }
 
+    fn operate(&mut self, operation: &Operation) -> Result<Vec<String>, Refusal> {
+        // The command's link has the token that controls the cluster, which does not belong in a report.
+        if *operation == Operation::Dashboard {
+            return Ok(vec![format!("the dashboard is at {}", self.cluster.page)]);
+        }
+        let done = operations::run(operation, &self.layout, &self.files);
+        self.read_cluster()
+            .and(done)
+            .map_err(|error| Refusal(format!("{error:#}")))
+    }
+
     fn life(&self, node: usize) -> Life {
         match self.cluster.nodes.get(node).map(|node| &node.ended) {
             _ if self.cluster.awake(node).is_some() => Life::Runs,
@@ -402,18 +429,17 @@ impl Stage for LocalStage {
             ("ANCHOR_PROVIDER_URL", node.rpc.clone()),
             ("SUNDOG_CLUSTER", cluster_file.display().to_string()),
         ];
-        // `AnchorProvider.env()` needs a wallet too. Only a localnet of our own has a funded keypair file.
-        if matches!(self.owner, Owner::Localnet { .. }) && std::env::var_os("ANCHOR_WALLET").is_none() {
-            let wallet = std::path::absolute(self.layout.faucet()).unwrap_or_else(|_| self.layout.faucet());
-            environment.push(("ANCHOR_WALLET", wallet.display().to_string()));
+        // `AnchorProvider.env()` needs a wallet too.
+        if let Some(wallet) = &self.wallet {
+            environment.push((WALLET_VARIABLE, wallet.display().to_string()));
         }
         self.commands
             .start(name, arguments, &environment)
             .map_err(|error| Refusal(format!("{error:#}")))
     }
 
-    fn stop_command(&mut self, name: &str) {
-        self.commands.stop(name);
+    fn stop_command(&mut self, name: &str) -> bool {
+        self.commands.stop(name)
     }
 
     fn command_events(&mut self) -> Vec<(String, CommandEvent)> {

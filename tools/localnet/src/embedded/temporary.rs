@@ -1,9 +1,10 @@
 //! A localnet that runs only for one measurement or scenario.
 
-use crate::continues;
+use crate::{continues, directory::setups::BINARY_VARIABLE};
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{
+    path::PathBuf,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
@@ -20,6 +21,8 @@ pub struct OwnLocalnet {
     pub layout: Layout,
     /// 0 for free ports.
     pub rpc_port: u16,
+    /// The build that its nodes start with, instead of this one.
+    pub node_binary: Option<PathBuf>,
     child: Option<Child>,
     watchdog: Option<Watchdog>,
     _temporary: Option<tempfile::TempDir>,
@@ -46,6 +49,7 @@ impl OwnLocalnet {
         Ok(Self {
             layout,
             rpc_port: 0,
+            node_binary: None,
             child: None,
             watchdog: None,
             _temporary: temporary,
@@ -56,6 +60,9 @@ impl OwnLocalnet {
     pub fn start(&mut self, flags: &[&str]) -> anyhow::Result<Cluster> {
         let mut command = self.command();
         parent::end_with_parent(&mut command);
+        if let Some(binary) = &self.node_binary {
+            command.env(BINARY_VARIABLE, binary);
+        }
         let child = command.arg(format!("--rpc-port={}", self.rpc_port)).args(flags).spawn();
         let child = self.child.insert(child.context("the localnet cannot be started")?);
         self.watchdog = Watchdog::guard(child)?;
@@ -87,13 +94,17 @@ impl OwnLocalnet {
     }
 
     fn command(&self) -> Command {
-        let mut command = Command::new(std::env::current_exe().unwrap_or_default());
-        command
-            .args(["localnet", "--dir"])
-            .arg(&self.layout.dir)
-            .stdout(Stdio::null());
+        let mut command = localnet_command(&self.layout);
+        command.stdout(Stdio::null());
         command
     }
+}
+
+/// This program's `sundog localnet`, for the cluster in a directory.
+pub(super) fn localnet_command(layout: &Layout) -> Command {
+    let mut command = Command::new(std::env::current_exe().unwrap_or_default());
+    command.args(["localnet", "--dir"]).arg(&layout.dir);
+    command
 }
 
 /// Waits until every node of a starting localnet is ready, or `check` fails.

@@ -2,7 +2,7 @@
 
 mod node_settings;
 
-use crate::{Action, CommandStep, Consensus, Protocol, Rule};
+use crate::{Action, CommandStep, Consensus, Operation, Protocol, Rule};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, str::FromStr, time::Duration};
 use sundog_faults::{FaultCommand, Order, Refusal, Region, Span, in_words};
@@ -48,6 +48,8 @@ pub struct Cluster {
     /// The regions that the nodes take in turn, as with `localnet --regions`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub regions: Vec<Region>,
+    /// The name of the build that all nodes start with. The command line gives its path.
+    pub binary: Option<String>,
     #[serde(with = "node_settings", skip_serializing_if = "NodeSettings::is_empty")]
     pub settings: NodeSettings,
 }
@@ -61,6 +63,7 @@ impl Default for Cluster {
             slots_per_epoch: 8_192,
             instant: false,
             regions: Vec::new(),
+            binary: None,
             settings: NodeSettings::new(),
         }
     }
@@ -110,6 +113,12 @@ pub struct Step {
     #[serde(rename = "for")]
     pub span: Option<Span>,
     pub expect: Option<Rule>,
+}
+
+/// A node that a step adds.
+pub(crate) struct AddedNode {
+    /// The region that the step names.
+    pub region: Option<Region>,
 }
 
 /// What must hold.
@@ -185,6 +194,26 @@ impl Step {
         }
     }
 
+    /// Its `sundog localnet` command, if that is neither a fault nor a cheat.
+    #[must_use]
+    pub const fn operation(&self) -> Option<&Operation> {
+        if let Some(Action::Operation(operation)) = &self.action {
+            Some(operation)
+        } else {
+            None
+        }
+    }
+
+    /// The node that it adds, if any.
+    pub(crate) const fn added_node(&self) -> Option<AddedNode> {
+        match (self.verb(), self.operation()) {
+            (Some(FaultCommand::Add(region)), _) | (_, Some(Operation::Add { region, .. })) => {
+                Some(AddedNode { region: *region })
+            }
+            _ => None,
+        }
+    }
+
     /// What it does with the user's command.
     #[must_use]
     pub const fn command(&self) -> Option<&CommandStep> {
@@ -226,12 +255,28 @@ impl Scenario {
         self.steps.iter().filter_map(Step::verb)
     }
 
+    /// Its `sundog localnet` commands that are neither faults nor cheats.
+    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
+        self.steps.iter().filter_map(Step::operation)
+    }
+
+    /// The names of the builds that its nodes run.
+    pub fn binaries(&self) -> impl Iterator<Item = &String> {
+        let of_steps = self
+            .operations()
+            .filter_map(|operation| operation.setup()?.binary.as_ref());
+        self.cluster.binary.iter().chain(of_steps)
+    }
+
     /// Whether its chain needs cheatcodes.
     #[must_use]
     pub fn cheats(&self) -> bool {
-        self.steps
-            .iter()
-            .any(|step| matches!(step.action, Some(Action::Cheat(_))))
+        self.steps.iter().any(|step| {
+            matches!(
+                step.action,
+                Some(Action::Cheat(_) | Action::Operation(Operation::ExportSnapshot { .. }))
+            )
+        })
     }
 
     /// Whether any of its steps runs the user's command.
@@ -242,11 +287,18 @@ impl Scenario {
 
     /// What in it the simulator cannot do, if anything. The words follow "cannot".
     #[must_use]
-    pub fn needs_processes(&self) -> Option<&'static str> {
-        let has_settings = !self.cluster.settings.is_empty();
-        self.runs_command()
-            .then_some("run your command")
-            .or(has_settings.then_some("give settings to single nodes"))
+    pub fn needs_processes(&self) -> Option<String> {
+        if self.runs_command() {
+            return Some("run your command".to_owned());
+        }
+        if !self.cluster.settings.is_empty() {
+            return Some("give settings to single nodes".to_owned());
+        }
+        if self.cluster.binary.is_some() {
+            return Some("run another build".to_owned());
+        }
+        let operation = self.operations().find(|operation| !operation.is_portable())?;
+        Some(format!("run `{operation}`"))
     }
 
     /// The stake of all nodes that equivocate or make invalid blocks at some point, in the unit of `cluster.stakes`.
@@ -275,18 +327,14 @@ impl Scenario {
     /// Its nodes, with those that are added.
     #[must_use]
     pub fn nodes(&self) -> usize {
-        self.cluster.stakes.len() + self.verbs().filter(|verb| matches!(verb, FaultCommand::Add(_))).count()
+        self.cluster.stakes.len() + self.steps.iter().filter_map(Step::added_node).count()
     }
 
     /// The region of each node, with those that are added. Empty if the cluster has none.
     #[must_use]
     pub fn regions(&self) -> Vec<Region> {
         let mut chosen = vec![None; self.cluster.stakes.len()];
-        for verb in self.verbs() {
-            if let FaultCommand::Add(region) = verb {
-                chosen.push(*region);
-            }
-        }
+        chosen.extend(self.steps.iter().filter_map(Step::added_node).map(|added| added.region));
 
         let in_turn = |node| Region::in_turn(&self.cluster.regions, node);
         chosen

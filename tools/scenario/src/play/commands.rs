@@ -45,13 +45,18 @@ impl Run<'_> {
     }
 
     fn stop_command(&mut self, name: &str) -> Result<(), Broken> {
-        if self.facts.runs.note_stop(name) {
-            self.facts.stage.stop_command(name);
-        }
+        self.ask_to_stop(name);
         while self.facts.runs.is_running(name) {
             self.look()?;
         }
         Ok(())
+    }
+
+    /// A run that has just failed by itself is not excused by a stop that comes too late.
+    fn ask_to_stop(&mut self, name: &str) {
+        if self.facts.runs.needs_stop(name) && self.facts.stage.stop_command(name) {
+            self.facts.runs.note_stop(name);
+        }
     }
 
     /// Logs what the commands have printed, and stops those whose time is over.
@@ -64,8 +69,8 @@ impl Run<'_> {
         }
 
         for (name, end) in self.facts.runs.timed() {
-            if self.clock.slot >= end && self.facts.runs.note_stop(&name) {
-                self.facts.stage.stop_command(&name);
+            if self.clock.slot >= end {
+                self.ask_to_stop(&name);
             }
         }
         first_failure.map_or(Ok(()), |why| Err(Broken::new(NO_COMMAND_FAILS, why)))

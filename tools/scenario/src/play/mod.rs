@@ -3,6 +3,7 @@
 mod commands;
 mod diagnosis;
 mod ending;
+mod operations;
 
 use crate::{
     Action, Broken, Cheating, Check, Life, NO_BROKEN_LOCKOUT, NO_COMMAND_FAILS, NO_NODE_FAILS, NO_TWO_ROOTS, Report,
@@ -70,6 +71,8 @@ struct Run<'a> {
     before_command: Option<Vec<Seen>>,
     /// The kinds of event that each node has had in the log since the last action.
     narrated: BTreeSet<(usize, Code)>,
+    /// How many nodes there are, without those that later steps add.
+    node_count: usize,
     /// By node: whether its failure has been noted.
     failed: Vec<bool>,
     glance: Glance,
@@ -91,7 +94,7 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
         .chain(&scenario.rules.end)
         .chain(&scenario.rules.always)
         .filter(|rule| rule.fact != Fact::Invariant);
-    let runs = Runs::new(rules.clone());
+    let runs = Runs::new(scenario);
     let facts = Facts {
         picture: Picture::new(scenario.nodes()),
         client,
@@ -112,6 +115,7 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
         event: 0,
         before_command: None,
         narrated: BTreeSet::new(),
+        node_count: scenario.cluster.stakes.len(),
         failed: vec![false; scenario.nodes()],
         glance: Glance::default(),
         gauge: Gauge::default(),
@@ -211,6 +215,7 @@ impl Run<'_> {
             self.log(narration);
             let began = self.facts.stage.now();
             self.carry_out(action, step.span.map(|span| span.slots(self.scenario.slot())))?;
+            self.node_count += usize::from(step.added_node().is_some());
 
             // A localnet goes on while a command runs. Those slots must not come off the next deadline.
             if self.facts.stage.runs_in_real_time() && self.facts.stage.now() > began + self.scenario.slot() {
@@ -227,6 +232,7 @@ impl Run<'_> {
         match action {
             Action::Order(order) => self.act(&order.verb, slots),
             Action::Command(step) => self.command(step, slots),
+            Action::Operation(operation) => self.operate(operation, slots),
             Action::Cheat(cheating) => {
                 let node = self.facts.best();
                 let sent = self

@@ -363,4 +363,16 @@ mod tests {
         let said = no_op::beside_command(&args("--reset --alpenglow restart 0").given).expect("a warning");
         assert!(said.contains("ignored: --alpenglow, --reset;"), "{said}");
     }
+
+    #[test]
+    fn every_command_is_also_a_step_of_a_scenario() {
+        for command in Verb::augment_subcommands(clap::Command::new("")).get_subcommands() {
+            // A step may complain about missing arguments, but it must know the command.
+            let refusal = command.get_name().parse::<sundog_scenario::Action>().err();
+            assert!(
+                refusal.is_none_or(|why| !why.0.contains("does not start with a command")),
+                "{command}"
+            );
+        }
+    }
 }

@@ -11,6 +11,7 @@ use sundog_console::{
     },
 };
 use sundog_localnet::directory::setups::binary_path;
+use sundog_scenario::key_and_value;
 
 // A doc comment here would replace the help of the commands that take these options.
 #[derive(Args, Clone, Default, PartialEq, Eq)]
@@ -21,13 +22,6 @@ pub(crate) struct SetupArgs {
     /// Give the node a setting of `sundog validator`, such as ledger-slots=512. A resume keeps it. Can be repeated.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = key_and_value)]
     settings: Vec<(String, String)>,
-}
-
-fn key_and_value(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text
-        .split_once('=')
-        .ok_or("write KEY=VALUE, such as ledger-slots=512")?;
-    Ok((key.to_owned(), value.to_owned()))
 }
 
 impl SetupArgs {

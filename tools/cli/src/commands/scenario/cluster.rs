@@ -1,26 +1,23 @@
 //! `sundog scenario run --on cluster`: fits scenarios to a cluster that is already running.
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{path::Path, time::Duration};
-use sundog_client::Client;
+use std::path::Path;
 use sundog_console::{
     Interrupt, Layout,
     cluster::{Cluster, hosts::ConsoleInfo, overview::Overview},
-    control,
-    nodes::none_awake,
-    orders, transfer,
+    control, orders, transfer,
 };
 use sundog_faults::notation::listed;
-use sundog_localnet::LocalStage;
+use sundog_localnet::{LocalStage, Supplies};
 use sundog_scenario::{Protocol, Scenario};
 use sundog_storage::files;
+use sundog_terminal::invocation::Invocation;
 use sundog_types::LAMPORTS_PER_SOL;
 
 /// What a run's payer gets: enough for the heaviest load that a file can ask for, for ten minutes.
 const PAYER_SOL: u64 = 10_000;
-const FUNDING_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The cluster of a running console.
 pub(super) struct RunningCluster {
@@ -40,7 +37,10 @@ impl RunningCluster {
         let cluster = Cluster::read(&layout.cluster())?;
         ensure!(
             cluster.network.is_whole(),
-            "the cluster has faults already; `sundog localnet heal` clears them"
+            reworded(
+                &layout,
+                "the cluster has faults already; `sundog localnet heal` clears them"
+            )
         );
         let (console, chain) = (
             cluster.console.clone().context("the console has just stopped")?,
@@ -54,17 +54,14 @@ impl RunningCluster {
         })
     }
 
-    /// Gives a scenario this cluster's nodes, slots and protocol. Returns a warning if its stakes differ.
+    /// Gives a scenario this cluster's nodes, slots and protocol. Returns a warning if its file `lists_stakes`, and they
+    /// differ.
     ///
     /// # Errors
     /// If any step could not be carried out here.
-    pub(super) fn fit(&self, scenario: &mut Scenario) -> anyhow::Result<Option<String>> {
+    pub(super) fn fit(&self, scenario: &mut Scenario, lists_stakes: bool) -> anyhow::Result<Option<String>> {
         self.check_steps(scenario)?;
-        let (needed, count) = (scenario.nodes(), self.cluster.nodes.len());
-        ensure!(
-            needed <= count,
-            "it needs {needed} nodes, and the cluster has {count}; add some, or use --on localnet"
-        );
+        self.check_size(scenario, lists_stakes)?;
 
         let protocol = Protocol::ALL
             .into_iter()
@@ -89,7 +86,7 @@ impl RunningCluster {
         );
 
         let stakes = Vec::from_iter(self.cluster.nodes.iter().map(|node| node.stake));
-        let warning = (percentages(&stakes) != percentages(&scenario.cluster.stakes)).then(|| {
+        let warning = (lists_stakes && percentages(&stakes) != percentages(&scenario.cluster.stakes)).then(|| {
             let (written, actual) = (listed(&scenario.cluster.stakes), listed(&stakes));
             format!("it was written for the stakes {written}, and the cluster has {actual}, so a rule may not hold")
         });
@@ -100,10 +97,34 @@ impl RunningCluster {
         Ok(warning)
     }
 
-    fn check_steps(&self, scenario: &Scenario) -> anyhow::Result<()> {
-        if let Some(verb) = scenario.verbs().find(|verb| orders::needs_processes(verb)) {
-            bail!("its step `{verb}` needs the nodes' processes, which this cluster's engine owns; use --on localnet");
+    fn check_size(&self, scenario: &Scenario, lists_stakes: bool) -> anyhow::Result<()> {
+        let (needed, count) = (scenario.nodes(), self.cluster.nodes.len());
+        if needed <= count {
+            return Ok(());
         }
+        ensure!(
+            !lists_stakes && scenario.cluster.nodes.is_none(),
+            "it needs {needed} nodes, and the cluster has {count}; add some, or use --on localnet"
+        );
+
+        // The file asks for no size, so it only needs the nodes that its steps and rules name.
+        let mut smaller = scenario.clone();
+        smaller.cluster.stakes.truncate(count);
+        smaller
+            .check()
+            .or_else(|(_, why)| bail!("{why}; add nodes to the cluster, or use --on localnet"))
+    }
+
+    fn check_steps(&self, scenario: &Scenario) -> anyhow::Result<()> {
+        let verb = scenario.verbs().find(|verb| orders::needs_processes(verb));
+        let operation = scenario.operations().find(|operation| !operation.is_remote());
+        if let Some(step) = verb.map(ToString::to_string).or(operation.map(ToString::to_string)) {
+            bail!("its step `{step}` needs the nodes' processes, which this cluster's engine owns; use --on localnet");
+        }
+        ensure!(
+            scenario.cluster.binary.is_none(),
+            "it chooses its nodes' build, which this cluster's engine does; use --on localnet"
+        );
 
         for verb in scenario.verbs() {
             if let Some(obstacle) = self.console.obstacle(verb, |node| self.cluster.awake(node).is_some()) {
@@ -113,27 +134,39 @@ impl RunningCluster {
         Ok(())
     }
 
+    pub(super) fn attach(
+        &self,
+        scenario: &Scenario,
+        supplies: Supplies,
+        interrupt: &Interrupt,
+    ) -> anyhow::Result<LocalStage> {
+        let stage = self.payer(scenario).and_then(|payer| {
+            let mut stage = LocalStage::attach(&self.layout, payer, interrupt)?;
+            stage.supply(scenario, supplies)?;
+            Ok(stage)
+        });
+        stage.map_err(|error| anyhow!(reworded(&self.layout, &format!("{error:#}"))))
+    }
+
     /// A scenario derives its accounts from its payer, so each run gets a new one. Only the faucet can sign cheats.
-    pub(super) fn attach(&self, scenario: &Scenario, interrupt: &Interrupt) -> anyhow::Result<LocalStage> {
+    fn payer(&self, scenario: &Scenario) -> anyhow::Result<Keypair> {
         if scenario.cheats() {
-            return LocalStage::attach(
-                &self.layout,
-                files::read_keypair(Path::new(&self.cluster.faucet))?,
-                interrupt,
-            );
+            return Ok(files::read_keypair(Path::new(&self.cluster.faucet))?);
         }
 
-        let (cluster, payer) = (Cluster::read(&self.layout.cluster())?, Keypair::new());
-        let client = Client::new(&cluster.own_awake().next().with_context(|| none_awake(&cluster))?.rpc);
-        let signature = transfer::airdrop(&cluster, &client, &payer.pubkey(), PAYER_SOL * LAMPORTS_PER_SOL)?;
-        ensure!(
-            client
-                .confirm(&signature, FUNDING_TIMEOUT)?
-                .is_some_and(|status| status.err.is_none()),
-            "the scenario's payer was not funded; `sundog explain {signature}` shows why"
-        );
-        LocalStage::attach(&self.layout, payer, interrupt)
+        let payer = Keypair::new();
+        let cluster = Cluster::read(&self.layout.cluster())?;
+        transfer::fund(&cluster, &payer.pubkey(), PAYER_SOL * LAMPORTS_PER_SOL)
+            .context("cannot fund the scenario's payer")?;
+        Ok(payer)
     }
+}
+
+/// A message whose commands reach this console from any directory.
+fn reworded(layout: &Layout, message: &str) -> String {
+    Invocation::of_this_process()
+        .in_directory(Some(&layout.dir))
+        .reworded(message)
 }
 
 /// Each validator's share of the stake. Unstaked nodes at the end change nothing.

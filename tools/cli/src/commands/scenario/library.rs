@@ -1,7 +1,7 @@
 //! Finds scenarios: in files, or among those that come with the program.
 
 use crate::node_settings::{self, Origin};
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use std::path::Path;
 use sundog_scenario::Scenario;
 use sundog_storage::files;
@@ -87,12 +87,18 @@ fn in_files(path: &Path, found: &mut Vec<Found>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Checks the settings of single nodes, and gives them the names of their flags.
+/// Checks the settings that the file and its steps give to single nodes, and gives the file's the names of their flags.
 pub(crate) fn resolve_settings(scenario: &mut Scenario) -> anyhow::Result<()> {
     for (node, settings) in &mut scenario.cluster.settings {
         let given = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         let resolved = node_settings::resolve(given, Origin::Scenario);
         *settings = resolved.map_err(|error| error.context(format!("[cluster.settings.node-{node}]")))?;
+    }
+
+    for operation in scenario.operations() {
+        let Some(setup) = operation.setup() else { continue };
+        let given = setup.settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        node_settings::resolve(given, Origin::Scenario).with_context(|| format!("`{operation}`"))?;
     }
     Ok(())
 }

@@ -22,6 +22,7 @@ Examples:
   sundog scenario run sent-twice --on cluster
   sundog scenario run faults/power-cuts --compare
   sundog scenario run upgrade.toml -- node service.mjs
+  sundog scenario run rolling.toml --binary old=./sundog-old
   sundog scenario show fee-spike > mine.toml
   sundog scenario run mine.toml --seed 7 --report reports";
 

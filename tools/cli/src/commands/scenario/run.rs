@@ -18,7 +18,7 @@ use sundog_console::{
     Interrupt, Layout,
     recording::{check_replay_file, write_replay},
 };
-use sundog_localnet::{LocalStage, OwnLocalnet};
+use sundog_localnet::{LocalStage, OwnLocalnet, Supplies, directory::setups::binary_path};
 use sundog_scenario::{
     Broken, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Period, Protocol, RECOVERS, Report, Scenario, Verdict, junit,
 };
@@ -46,7 +46,10 @@ pub(crate) struct RunArgs {
     /// Your command, for the steps `run` and `start`. It gets SOLANA_RPC_URL and SOLANA_WS_URL.
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
-    /// Where to run the scenarios. Default: sim, or localnet if there is a command.
+    /// The `sundog` build that a file calls NAME, as in `restart --rolling --binary NAME`. Can be repeated.
+    #[arg(long = "binary", value_name = "NAME=FILE", value_parser = named_binary)]
+    binaries: Vec<(String, PathBuf)>,
+    /// Where to run the scenarios. Default: sim, or localnet if there is a command or a --binary.
     #[arg(long)]
     on: Option<On>,
     /// The console's directory. Default: the nearest one, here or above.
@@ -83,6 +86,14 @@ pub(crate) struct RunArgs {
     /// Each run continues until the blocks of the whole scenario are finalized or rolled back.
     #[arg(long)]
     compare: bool,
+}
+
+fn named_binary(text: &str) -> Result<(String, PathBuf), String> {
+    let (name, file) = text
+        .split_once('=')
+        .ok_or("write NAME=FILE, such as next=./sundog-next")?;
+    let path = binary_path(Path::new(file)).map_err(|error| error.to_string())?;
+    Ok((name.to_owned(), path))
 }
 
 struct Player<'a> {
@@ -184,23 +195,38 @@ pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
 
 impl RunArgs {
     fn on(&self) -> On {
-        self.on
-            .unwrap_or(if self.command.is_empty() { On::Sim } else { On::Localnet })
+        let needs_processes = !self.command.is_empty() || !self.binaries.is_empty();
+        self.on.unwrap_or(if needs_processes { On::Localnet } else { On::Sim })
     }
 
-    /// Refuses a scenario that needs processes, or a command, that this run does not have.
+    /// Refuses a scenario that needs processes, a command, a build or a directory that this run does not have.
     fn check_needs(&self, scenario: &Scenario) -> anyhow::Result<()> {
-        if let Some(what) = scenario.needs_processes().filter(|_| self.on == Some(On::Sim)) {
-            bail!("the simulator cannot {what}; pass --on localnet");
-        }
         ensure!(
             !scenario.runs_command() || !self.command.is_empty(),
             "its steps run your command; add that after `--`, as in `sundog scenario run FILE -- node app.js`"
         );
+        for name in scenario.binaries() {
+            ensure!(
+                self.binaries.iter().any(|(given, _)| given == name),
+                "its nodes run the build `{name}`; pass --binary {name}=FILE"
+            );
+        }
+        if let Some(operation) = scenario.operations().find(|operation| operation.has_output()) {
+            ensure!(
+                self.report.is_some(),
+                "its step `{operation}` writes a file; pass --report DIR"
+            );
+        }
+
         ensure!(
             scenario.cluster.settings.is_empty() || self.on() == On::Localnet,
-            "only a localnet can give settings to single nodes; pass --on localnet"
+            "only a localnet can give settings to single nodes; use --on localnet"
         );
+        if self.on() == On::Sim
+            && let Some(what) = scenario.needs_processes()
+        {
+            bail!("the simulator cannot {what}; use --on localnet");
+        }
         Ok(())
     }
 
@@ -208,7 +234,7 @@ impl RunArgs {
     fn find(&self) -> anyhow::Result<Vec<Found>> {
         ensure!(
             self.on() == On::Localnet || self.rpc_port.is_none() && !self.record,
-            "--rpc-port and --record only apply to a localnet; add --on localnet"
+            "--rpc-port and --record only apply to a localnet; use --on localnet"
         );
         if self.on() == On::Localnet && self.seed.is_some() {
             tell("--seed has no effect on a localnet, which runs in real time");
@@ -222,7 +248,7 @@ impl RunArgs {
             }
             scenario.check().or_else(|(_, why)| bail!("--slot-ms: {why}"))?;
             if let Some(what) = scenario.simulated().filter(|_| self.on() != On::Sim) {
-                bail!("{name}: only the simulator supports `{what}`; pass --on sim");
+                bail!("{name}: only the simulator supports `{what}`; use --on sim");
             }
             self.check_needs(scenario)
                 .and_then(|()| resolve_settings(scenario))
@@ -232,6 +258,14 @@ impl RunArgs {
             self.command.is_empty() || found.iter().any(|one| one.scenario.runs_command()),
             "no step runs your command; add one such as `do = \"run app\"`, or omit the command"
         );
+        let mut names = BTreeSet::new();
+        for (name, _) in &self.binaries {
+            ensure!(names.insert(name), "--binary {name} is given twice; keep one");
+            ensure!(
+                found.iter().any(|one| one.scenario.binaries().any(|used| used == name)),
+                "no scenario runs the build `{name}`; add a step such as `restart --rolling --binary {name}`, or omit it"
+            );
+        }
         let runs: Vec<Found> = found.into_iter().flat_map(|one| self.under_protocols(one)).collect();
         ensure!(!runs.is_empty(), "no scenario applies to Alpenglow; omit --alpenglow");
         Ok(runs)
@@ -242,7 +276,7 @@ impl RunArgs {
         if self.on() != On::Cluster {
             ensure!(
                 self.dir.is_none(),
-                "--dir only applies to a console's cluster; add --on cluster"
+                "--dir only applies to a console's cluster; use --on cluster"
             );
             return Ok(None);
         }
@@ -259,8 +293,11 @@ impl RunArgs {
         }
 
         let cluster = RunningCluster::find(Layout::new(&member::directory(self.dir.as_deref())))?;
-        for Found { name, scenario, .. } in found {
-            if let Some(warning) = cluster.fit(scenario).with_context(|| name.clone())? {
+        for Found { name, scenario, text } in found {
+            if let Some(warning) = cluster
+                .fit(scenario, Scenario::lists_stakes(text))
+                .with_context(|| name.clone())?
+            {
                 tell(format_args!("warning: {name}: {warning}"));
             }
         }
@@ -343,7 +380,6 @@ impl Player<'_> {
         let mut report;
         if self.args.on() != On::Sim {
             let mut stage = self.open_stage(scenario, place)?;
-            stage.set_command(self.args.command.clone());
             tell(
                 0,
                 &format!(
@@ -389,15 +425,28 @@ impl Player<'_> {
 
     /// Attaches to the running cluster, or else starts a localnet.
     fn open_stage(&self, scenario: &Scenario, place: Option<&Path>) -> anyhow::Result<LocalStage> {
+        let supplies = Supplies {
+            command: self.args.command.clone(),
+            binaries: self.args.binaries.iter().cloned().collect(),
+            output: place.map(Path::to_owned),
+        };
         if let Some(cluster) = &self.cluster {
-            return cluster.attach(scenario, &self.interrupt);
+            return cluster.attach(scenario, supplies, &self.interrupt);
         }
+
         let kept = place
             .filter(|_| self.args.record)
             .map(|place| place.with_extension("localnet"));
         let mut localnet = OwnLocalnet::new(kept.as_deref())?;
         localnet.rpc_port = self.args.rpc_port.unwrap_or_default();
-        LocalStage::start(localnet, scenario, self.args.record, &self.interrupt)
+        localnet.node_binary = scenario
+            .cluster
+            .binary
+            .as_ref()
+            .map(|name| supplies.binaries[name].clone());
+        let mut stage = LocalStage::start(localnet, scenario, self.args.record, &self.interrupt)?;
+        stage.supply(scenario, supplies)?;
+        Ok(stage)
     }
 
     /// Prints how a run ended. A single run's failure is left to the error message.

@@ -1,6 +1,6 @@
 //! A localnet that runs only for one measurement or scenario.
 
-use crate::continues;
+use crate::{continues, directory::setups::BINARY_VARIABLE};
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{
@@ -23,6 +23,8 @@ pub struct OwnLocalnet {
     pub rpc_port: u16,
     /// The `sundog` binary that runs it, if that is not this one.
     pub binary: Option<PathBuf>,
+    /// The build that its nodes start with, instead of this one.
+    pub node_binary: Option<PathBuf>,
     child: Option<Child>,
     watchdog: Option<Watchdog>,
     _temporary: Option<tempfile::TempDir>,
@@ -50,6 +52,7 @@ impl OwnLocalnet {
             layout,
             rpc_port: 0,
             binary: None,
+            node_binary: None,
             child: None,
             watchdog: None,
             _temporary: temporary,
@@ -60,6 +63,9 @@ impl OwnLocalnet {
     pub fn start(&mut self, flags: &[&str]) -> anyhow::Result<Cluster> {
         let mut command = self.command();
         parent::end_with_parent(&mut command);
+        if let Some(binary) = &self.node_binary {
+            command.env(BINARY_VARIABLE, binary);
+        }
         let child = command.arg(format!("--rpc-port={}", self.rpc_port)).args(flags).spawn();
         let child = self.child.insert(child.context("the localnet cannot be started")?);
         self.watchdog = Watchdog::guard(child)?;

@@ -3,6 +3,7 @@
 use crate::query::member;
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::{
     cell::Cell,
@@ -13,9 +14,14 @@ use std::{
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
 use sundog_client::Client;
-use sundog_console::{Layout, nodes::Nodes};
+use sundog_console::{
+    Layout,
+    cluster::Cluster,
+    nodes::{Nodes, none_awake},
+};
 use sundog_localnet::genesis::accounts::program;
 use sundog_reports::queries::{features::GateState, query};
+use sundog_rpc::error::METHOD_NOT_FOUND;
 use sundog_runtime::genesis::check_program;
 use sundog_scenario::Cheating;
 use sundog_storage::{disk, files};
@@ -35,8 +41,22 @@ pub(crate) struct ExportArgs {
     programs: bool,
 }
 
-pub(super) fn client(layout: &Layout) -> anyhow::Result<Client> {
-    Ok(Client::with_timeout(&member::any_rpc(layout)?, TIMEOUT).as_app())
+/// Calls a cheatcode on the first running node that serves it. All nodes of a localnet do, but on other clusters only
+/// those that have the faucet's key.
+pub(super) fn request<T: DeserializeOwned>(layout: &Layout, method: &str, params: &Value) -> anyhow::Result<T> {
+    let cluster = Cluster::read(&layout.cluster())?;
+    ensure!(cluster.own_awake().next().is_some(), none_awake(&cluster));
+
+    for node in cluster.own_awake() {
+        match Client::with_timeout(&node.rpc, TIMEOUT)
+            .as_app()
+            .request(method, params)
+        {
+            Err(error) if cluster.console.is_some() && error.code() == Some(METHOD_NOT_FOUND) => {}
+            result => return Ok(result?),
+        }
+    }
+    bail!("a node signs each cheat with the faucet's key, and no running node has it; restart one with --faucet FILE")
 }
 
 /// Applies a cheat, and says so once it has had its effect.
@@ -51,9 +71,8 @@ pub(crate) fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
     }
     let cheat = cheating.cheat()?;
     let (method, params) = call_of(cheat.clone())?;
-    let client = client(layout)?;
     let result = progress::during("waiting for finality", || {
-        client.request(&format!("surfnet_{method}"), &params)
+        request(layout, &format!("surfnet_{method}"), &params)
     })?;
     say(confirmation(&cheat, &result));
     Ok(())
@@ -187,7 +206,7 @@ fn call_of(cheat: Cheat) -> anyhow::Result<(&'static str, Value)> {
 
 /// Writes the chain's accounts to a file for `--snapshot`.
 pub(crate) fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
-    let client = client(layout)?;
+    let client = Client::with_timeout(&member::any_rpc(layout)?, TIMEOUT).as_app();
     let path = meant(&args.file);
     let accounts = Cell::new(0);
     let download = |file: &mut File| {

@@ -18,6 +18,7 @@
 //! # What this crate does not know
 //! Sockets, the node, and when a write is due.
 
+pub mod account_files;
 pub mod disk;
 pub mod durability;
 pub mod files;
@@ -31,6 +32,7 @@ pub mod queued;
 pub mod rooted;
 mod segments;
 pub mod snapshots;
+pub mod stake_overrides;
 pub mod store;
 pub mod text;
 pub mod tower_file;

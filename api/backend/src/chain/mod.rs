@@ -29,7 +29,6 @@ use sundog_rpc::{Prices, chain::NodeFacts};
 use sundog_runtime::GenesisConfig;
 use sundog_runtime::chain::Chain;
 use sundog_server::geyser::Journal;
-use sundog_storage::rooted::Rooted;
 use sundog_types::{Pubkey, executed::ExecutedTransaction};
 use tokio::sync::{broadcast, watch};
 
@@ -55,6 +54,8 @@ pub struct NodeChain {
     journal: watch::Sender<Journal>,
     /// The node's events that are not in the journal yet.
     unread: Option<Arc<tokio::sync::Mutex<broadcast::Receiver<News>>>>,
+    /// The node's entry batches, before they are executed.
+    batches: Option<broadcast::Sender<sundog_types::entry::DeshreddedBatch>>,
 
     faucet: Option<Arc<Faucet>>,
     remote_faucet: Option<String>,
@@ -97,12 +98,7 @@ impl NodeChain {
             cheats: Arc::new(CheatSender::new(Arc::clone(&node), faucet.clone())),
             node,
             facts,
-            history: Arc::new(LedgerHistory {
-                ledger,
-                view,
-                rooted: Rooted::default(),
-                queued,
-            }),
+            history: Arc::new(LedgerHistory::new(ledger, view, queued)),
             prices: Arc::default(),
             bundles: Arc::new(Mutex::new(bundles::Receipts::new())),
             snapshot_directory: PathBuf::new(),
@@ -110,6 +106,7 @@ impl NodeChain {
             dashboard: Arc::default(),
             journal: watch::Sender::new(Journal::new(root)),
             unread: None,
+            batches: None,
             faucet,
             remote_faucet: None,
             signs_any_airdrop: false,
@@ -125,6 +122,7 @@ impl NodeChain {
     pub fn with_feed(self, feed: &Feed) -> Self {
         Self {
             unread: Some(Arc::new(feed.subscribe().into())),
+            batches: Some(feed.batches()),
             ..self
         }
     }

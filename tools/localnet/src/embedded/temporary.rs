@@ -1,9 +1,10 @@
 //! A localnet that runs only for one measurement or scenario.
 
-use crate::continues;
+use crate::{continues, directory::setups::BINARY_VARIABLE};
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{
+    path::PathBuf,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
@@ -20,6 +21,10 @@ pub struct OwnLocalnet {
     pub layout: Layout,
     /// 0 for free ports.
     pub rpc_port: u16,
+    /// The `sundog` binary that runs it, if that is not this one.
+    pub binary: Option<PathBuf>,
+    /// The build that its nodes start with, instead of this one.
+    pub node_binary: Option<PathBuf>,
     child: Option<Child>,
     watchdog: Option<Watchdog>,
     _temporary: Option<tempfile::TempDir>,
@@ -46,6 +51,8 @@ impl OwnLocalnet {
         Ok(Self {
             layout,
             rpc_port: 0,
+            binary: None,
+            node_binary: None,
             child: None,
             watchdog: None,
             _temporary: temporary,
@@ -56,6 +63,9 @@ impl OwnLocalnet {
     pub fn start(&mut self, flags: &[&str]) -> anyhow::Result<Cluster> {
         let mut command = self.command();
         parent::end_with_parent(&mut command);
+        if let Some(binary) = &self.node_binary {
+            command.env(BINARY_VARIABLE, binary);
+        }
         let child = command.arg(format!("--rpc-port={}", self.rpc_port)).args(flags).spawn();
         let child = self.child.insert(child.context("the localnet cannot be started")?);
         self.watchdog = Watchdog::guard(child)?;
@@ -86,8 +96,19 @@ impl OwnLocalnet {
         Ok(())
     }
 
+    /// The process of its supervisor, while it runs.
+    pub fn pid(&self) -> Option<u32> {
+        self.child.as_ref().map(Child::id)
+    }
+
+    /// Its binary, without arguments.
+    pub fn program(&self) -> Command {
+        let this = || std::env::current_exe().unwrap_or_default();
+        Command::new(self.binary.clone().unwrap_or_else(this))
+    }
+
     fn command(&self) -> Command {
-        let mut command = Command::new(std::env::current_exe().unwrap_or_default());
+        let mut command = self.program();
         command
             .args(["localnet", "--dir"])
             .arg(&self.layout.dir)

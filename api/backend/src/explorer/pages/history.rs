@@ -2,7 +2,7 @@
 
 use super::row::RowBlock;
 use crate::explorer::forks::{Forks, is_listed_at};
-use sundog_ledger::LedgerError;
+use sundog_ledger::{LedgerError, Order, Window};
 use sundog_reports::queries::{
     pages::{ListPage, Placement},
     subject::{PAGE_ROWS, Position},
@@ -23,12 +23,15 @@ pub(super) fn page(
                 .standing(slot)
                 .is_ok_and(|standing| is_listed_at(standing, commitment))
     };
-    let before = before.map_or((Slot::new(u64::MAX), 0), |before| in_ledger(forks, before));
 
     // One extra record tells whether there is another page.
-    let records = forks
-        .ledger
-        .signatures_before(address, before, PAGE_ROWS + 1, &is_listed)?;
+    let window = Window {
+        after: None,
+        before: before.map(|before| in_ledger(forks, before)),
+        order: Order::NewestFirst,
+        limit: PAGE_ROWS + 1,
+    };
+    let records = forks.ledger.history(address, &window, &is_listed)?;
 
     let mut rows = Vec::new();
     for record in records.iter().take(PAGE_ROWS) {

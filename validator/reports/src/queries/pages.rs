@@ -42,12 +42,16 @@ impl Row {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ListPage {
     pub rows: Vec<Row>,
-    /// A node of `bbde850d` counts the older rows of its feed instead.
-    #[serde(default)]
+    #[serde(default = "may_have_older")]
     pub has_older: bool,
     /// Only a feed has it.
     #[serde(flatten)]
     pub coverage: Option<FeedCoverage>,
+}
+
+/// A node of `bbde850d` does not say whether its feed goes on.
+const fn may_have_older() -> bool {
+    true
 }
 
 /// The slots that a node has read for its feed.

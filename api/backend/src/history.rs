@@ -144,13 +144,6 @@ impl LedgerHistory {
         confirmed.or_else(|| find(Commitment::Processed))
     }
 
-    /// The memory of the signatures that it has copied.
-    pub fn memory_bytes(&self) -> usize {
-        self.signatures
-            .try_read()
-            .map_or(0, |signatures| signatures.rooted.memory_bytes())
-    }
-
     /// Like [`Self::commitment_in`] for a slot that is known to be on one of the view's forks, which spares a read.
     fn commitment_of_listed(&self, view: &View, slot: Slot) -> Option<Commitment> {
         if slot <= view.finalized.slot() {

@@ -548,7 +548,7 @@ proptest! {
             fixture.write(|batch| set_root(batch, Slot::new(root), &[]));
             rooted.update(&fixture.ledger).unwrap();
             // A generation ends with a whole run, of up to 768 signatures here.
-            prop_assert!(rooted.memory_bytes() <= 2 * (capacity + 768) * 24);
+            prop_assert!(rooted.count() <= 2 * (capacity + 768));
         }
 
         let find = |signature, depth| rooted.find(&fixture.ledger, &signature, depth, &is_on_fork).unwrap();

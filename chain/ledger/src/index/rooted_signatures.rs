@@ -147,10 +147,8 @@ impl RootedSignatures {
         ledger.transaction_among(&older, signature, on_fork)
     }
 
-    /// About how much memory it takes.
-    #[must_use]
-    pub fn memory_bytes(&self) -> usize {
-        // The nodes of a B-tree are about two thirds full.
-        (self.young.entries.len() + self.old.entries.len()) * size_of::<Entry>() * 3 / 2
+    #[cfg(test)]
+    pub(crate) fn count(&self) -> usize {
+        self.young.entries.len() + self.old.entries.len()
     }
 }

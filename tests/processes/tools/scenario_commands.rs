@@ -261,6 +261,8 @@ fn steps_save_restore_inspect_stop_and_start_a_localnet_and_move_an_identity() {
             { do = "set-identity 3 node-1", expect = "node-3 votes" },
             { do = "stop", expect = "node-0 is down" },
             { do = "start", expect = "a new block is confirmed" },
+            { do = "client bot" },
+            { do = "link bot 0 --delay 20", for = "4 slots" },
             { do = "status --measure 1" },
             { do = "logs 0 -n 1" },
             { do = "dashboard" },

@@ -41,6 +41,7 @@ struct SoFar<'a> {
     /// The names under which the user's command has been started.
     runs: BTreeSet<&'a str>,
     saves: BTreeSet<&'a str>,
+    clients: BTreeSet<&'a str>,
     has_load: bool,
     has_regions: bool,
 }
@@ -248,10 +249,9 @@ impl<'a> SoFar<'a> {
         }
         match verb {
             FaultCommand::OuterLink(order) => {
-                refuse!(
-                    "a scenario has only nodes, and `{}` is not one; use a number, such as 2",
-                    order.name
-                )
+                if let Some(name) = order.client().filter(|name| !self.clients.contains(name)) {
+                    refuse!("`{name}` is neither a node nor a client; add a `client {name}` step before this one");
+                }
             }
             FaultCommand::Add(region) => self.add_node(*region)?,
             FaultCommand::Act(node, Act::Kill | Act::Stop | Act::PowerCut { .. }) => self.down.extend([node]),
@@ -260,10 +260,15 @@ impl<'a> SoFar<'a> {
         Ok(())
     }
 
-    fn add_node(&mut self, region: Option<Region>) -> Result<(), Refusal> {
+    fn check_region(&self, region: Option<Region>) -> Result<(), Refusal> {
         if region.is_some() && !self.has_regions {
             refuse!("the cluster has no regions; list some under `cluster.regions`");
         }
+        Ok(())
+    }
+
+    fn add_node(&mut self, region: Option<Region>) -> Result<(), Refusal> {
+        self.check_region(region)?;
         self.nodes += 1;
         Ok(())
     }
@@ -280,6 +285,10 @@ impl<'a> SoFar<'a> {
                 }
             }
             Operation::Add { region, .. } => self.add_node(*region)?,
+            Operation::Client { name, region } => {
+                self.check_region(*region)?;
+                self.clients.insert(name);
+            }
             Operation::Stop => self.down.extend(0..self.nodes),
             Operation::Save { name } => self.saves.extend([name.as_str()]),
             Operation::Restore { name } if !self.saves.contains(name.as_str()) => {

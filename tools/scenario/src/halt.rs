@@ -26,7 +26,11 @@ impl Scenario {
 }
 
 const fn changes_nodes(operation: &Operation) -> bool {
-    !operation.is_remote() && !matches!(operation, Operation::Logs { .. } | Operation::Save { .. })
+    !operation.is_remote()
+        && !matches!(
+            operation,
+            Operation::Logs { .. } | Operation::Save { .. } | Operation::Client { .. }
+        )
 }
 
 impl Broken {

@@ -47,6 +47,12 @@ pub enum Operation {
         amount: Sol,
         address: Pubkey,
     },
+    Client {
+        #[arg(value_parser = notation::client)]
+        name: String,
+        #[arg(long)]
+        region: Option<Region>,
+    },
     Dashboard,
     SaveDashboard {
         #[arg(value_parser = plain_name, default_value = "localnet.html")]
@@ -246,6 +252,7 @@ impl Operation {
             Self::Status { json, measure } => line.word("status").switch("json", *json).option("measure", *measure),
             Self::Logs { node, lines } => line.word("logs").word(node).option("lines", *lines),
             Self::Airdrop { amount, address } => line.word("airdrop").word(amount).word(address),
+            Self::Client { name, region } => line.word("client").word(name).option("region", *region),
             Self::Dashboard => line.word("dashboard"),
             Self::SaveDashboard { file, seconds } => {
                 line.word("save-dashboard").word(path_of(Reference::Output(file))?);
@@ -329,6 +336,7 @@ mod tests {
             "status --json --measure=1",
             "logs 1 --lines=5",
             "airdrop 0.5 TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA",
+            "client bot --region=tokyo",
             "dashboard",
             "save-dashboard halt.html --seconds=2",
             "export-snapshot accounts.json --programs",

@@ -162,6 +162,7 @@ always = [
             ("kill 2", "kill 3", 7, "do", "nodes are 0 to 2"),
             ("kill 2", "corrupt 2", 7, "do", "`stop 2`"),
             ("kill 2", "restore one", 7, "do", "`save one`"),
+            ("kill 2", "link bot 2 --loss 5", 7, "do", "`client bot`"),
             ("kill 2", "logs 3", 7, "do", "nodes are 0 to 2"),
             ("kill 2", "add --binary ./next", 7, "do", "--binary next=FILE"),
             ("nodes = 3", "binary = './old'", 2, "binary", "--binary next=FILE"),

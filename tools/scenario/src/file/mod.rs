@@ -297,6 +297,9 @@ impl Scenario {
         if self.cluster.binary.is_some() {
             return Some("run another build".to_owned());
         }
+        if let Some(link) = self.verbs().find(|verb| matches!(verb, FaultCommand::OuterLink(_))) {
+            return Some(format!("run `{link}`"));
+        }
         let operation = self.operations().find(|operation| !operation.is_portable())?;
         Some(format!("run `{operation}`"))
     }

@@ -1,12 +1,13 @@
 //! A node that fetches a state compares it with its own root.
 
-use crate::support::{PATIENCE, is_safe, run_to_root, three};
-use std::sync::Arc;
+use crate::support::{PATIENCE, is_safe, run_for, run_to_root, three};
+use std::{sync::Arc, time::Duration};
+use sundog_faults::Order;
 use sundog_ledger::Ledger;
 use sundog_node::rejoin::{Descent, DescentError};
 use sundog_runtime::Bank;
-use sundog_sim::{World, stress::offer_state};
-use sundog_types::Slot;
+use sundog_sim::{Setup, World, WorldConfig, stress::offer_state};
+use sundog_types::{Slot, alpenglow::Scheme};
 
 const SEED: u64 = 1;
 const REJOINER: usize = 2;
@@ -57,5 +58,33 @@ fn a_node_refuses_a_finalized_state_from_another_fork_and_accepts_one_from_its_o
     let ours = finalize(&mut world, 48);
     assert_eq!(offer_state(&mut world, REJOINER, &ours), Ok(Descent::Proven));
     run_to_root(&mut world, ours.slot().get() + 8);
+    is_safe(&world);
+}
+
+/// A snapshot has the id of its block, but under Alpenglow not the Merkle root that the next block's shreds chain to.
+#[test]
+fn an_alpenglow_leader_can_build_on_the_state_that_it_has_fetched() {
+    sundog_shell::log_to_stderr("off");
+    let mut world = World::new(WorldConfig {
+        seed: SEED,
+        setup: Setup::alpenglow(Scheme::StandIn),
+        ..WorldConfig::default()
+    });
+    assert!(world.run_until(PATIENCE, |world| stored_root(world) > Some(Slot::ZERO)));
+    world.pause(REJOINER);
+    finalize(&mut world, 24);
+
+    for order in ["skip 0", "skip 1"] {
+        world.act(&order.parse::<Order>().unwrap().verb).unwrap();
+    }
+    run_for(&mut world, Duration::from_secs(3));
+    let tip = finalize(&mut world, 24);
+    world.resume(REJOINER);
+    assert_eq!(offer_state(&mut world, REJOINER, &tip), Ok(Descent::Proven));
+
+    assert!(
+        world.run_until(PATIENCE, |world| world.rooted_everywhere() > tip.slot()),
+        "invariant violated by node-0: it accepts no block on the fetched state"
+    );
     is_safe(&world);
 }

@@ -67,6 +67,13 @@ pub struct CheckedBlock {
     pub(crate) shreds: Vec<Shred<Signed>>,
 }
 
+impl CheckedBlock {
+    /// Whether its parent may have this id. A leader that lacks its parent's shreds names zeros, and replay then decides.
+    pub(crate) fn may_follow(&self, id: Hash) -> bool {
+        self.parent_id == id || self.parent_id == Hash::default()
+    }
+}
+
 /// What is wrong with blocks that a peer served. The peer is dropped, and another one is asked.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum Fault {
@@ -127,7 +134,7 @@ impl RangeCheck {
             let block = check_block(block, self.versions.of(slot), &leader)?;
 
             if let Some(previous) = checked.last()
-                && (previous.slot != block.parent || previous.id != block.parent_id)
+                && (previous.slot != block.parent || !block.may_follow(previous.id))
             {
                 return Err(Fault::Link(slot));
             }
@@ -492,5 +499,21 @@ mod tests {
             }];
             assert!(range(blocks).is_err());
         }
+    }
+
+    #[test]
+    fn a_block_that_names_zeros_may_follow_any_parent() {
+        let [id, other] = [1, 2].map(|byte| Hash::new_from_array([byte; 32]));
+        let follows = |parent_id| {
+            let block = CheckedBlock {
+                slot: Slot::new(6),
+                parent: Slot::new(5),
+                parent_id,
+                id: other,
+                shreds: Vec::new(),
+            };
+            block.may_follow(id)
+        };
+        assert_eq!([id, Hash::default(), other].map(follows), [true, true, false]);
     }
 }

@@ -46,7 +46,8 @@
 //!
 //! **Parents without a known id.** Genesis has no shreds: the first block names 32 zero bytes
 //! (protocol/turbine.md#fec-sets), or whatever its leader likes, so any chained root is accepted there. The same holds
-//! for the first block after the node's own last one, if the node does not know that block's id.
+//! for the first block after the node's own last one, if the node does not know that block's id. Under
+//! Alpenglow, a leader that builds on a snapshot names zeros too, so those match any parent.
 //!
 //! **After a crash** the node continues from what it has replayed: nothing is kept except the ledger.
 //!

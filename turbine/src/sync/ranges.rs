@@ -35,7 +35,7 @@ impl Tip {
 
     fn is_parent_of(&self, block: &CheckedBlock) -> bool {
         // Genesis has no shreds, so it has no id to compare.
-        let id_matches = self.slot == Slot::ZERO || self.id.is_none_or(|id| id == block.parent_id);
+        let id_matches = self.slot == Slot::ZERO || self.id.is_none_or(|id| block.may_follow(id));
         block.parent == self.slot && id_matches
     }
 }

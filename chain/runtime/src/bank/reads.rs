@@ -275,10 +275,11 @@ impl Bank {
         self.state.features.rules
     }
 
-    /// Whether a block's first FEC set must chain to its parent's block id (SIMD-0340).
+    /// Whether a block's first FEC set must chain to its parent's block id (SIMD-0340). Under Alpenglow, the block's
+    /// header names its parent instead, and a leader that starts from a snapshot lacks the root to chain to.
     #[must_use]
     pub fn validates_chained_block_id(&self) -> bool {
-        self.state.features.has(&gates::validate_chained_block_id::ID)
+        self.state.features.has(&gates::validate_chained_block_id::ID) && !self.consensus().has_block_markers()
     }
 
     /// The id that votes name its block by, once the node has set it. Under Tower BFT that is the Merkle root of the

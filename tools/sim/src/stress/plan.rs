@@ -152,14 +152,14 @@ impl Plan {
             .any(|disruption| matches!(disruption, Disruption::Gate { .. }))
     }
 
-    /// Whether a node joins a cluster whose addresses change. If its one entrypoint were an address that moves before the
-    /// first contact, no client could ever find a peer, so such clusters use names.
+    /// Whether a node joins a cluster in which an address stops responding for good. If that were its one entrypoint, no
+    /// client could ever find a peer, so such clusters use names.
     pub(super) fn needs_entrypoint_names(&self) -> bool {
-        self.disruptions()
-            .any(|disruption| matches!(disruption, Disruption::Join { .. } | Disruption::Rotation { .. }))
-            && self
-                .disruptions()
-                .any(|disruption| matches!(disruption, Disruption::Move { .. }))
+        use Disruption::{Departure, Join, Move, Rotation, Twin};
+
+        let has = |is_wanted: fn(&Disruption) -> bool| self.disruptions().any(is_wanted);
+        has(|disruption| matches!(disruption, Join { .. } | Rotation { .. }))
+            && has(|disruption| matches!(disruption, Move { .. } | Twin { .. } | Departure { .. }))
     }
 
     /// The validator that is Byzantine. The faults of its twin are its own.

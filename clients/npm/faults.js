@@ -114,6 +114,11 @@ class FaultCommands {
     await this.#run('flood', [kind], options, { from: 'from', rate: 'rate', price: 'price', ...TIMED });
   }
 
+  /** @type {Api['congest']} */
+  async congest(accounts, options) {
+    await this.#run('congest', [[accounts].flat().join(',')], options, { from: 'from', price: 'price', ...TIMED });
+  }
+
   /** @type {Api['skew']} */
   async skew(node, ms, options) {
     await this.#run('skew', [node, ms], options);

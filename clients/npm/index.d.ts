@@ -329,8 +329,8 @@ export class Localnet {
   partition(...groups: (readonly number[])[]): Promise<void>;
   partition(...groupsAndOptions: [...(readonly number[])[], FaultOptions]): Promise<void>;
 
-  /** Degrades the traffic between two nodes. Without options, restores the link. */
-  link(from: number | 'all', to: number | 'all', options?: LinkOptions): Promise<void>;
+  /** Degrades the traffic on a link. An end is a node, `all` nodes, a client's name, or `feed`. Without options, restores the link. */
+  link(from: number | string, to: number | string, options?: LinkOptions): Promise<void>;
 
   /** Makes a leader sign a duplicate block in each of its slots, for the nodes in `to`. Default: every second peer. */
   equivocate(node: number, options?: FaultOptions & { to?: readonly number[] }): Promise<void>;
@@ -346,6 +346,12 @@ export class Localnet {
 
   /** Makes a node flood the others. Default: with `transactions`. */
   flood(kind?: FloodKind, options?: FloodOptions): Promise<void>;
+
+  /** Fills the compute limit of these accounts in every block, at a `price` in micro-lamports. Default: 1,000,000. */
+  congest(accounts: string | readonly string[], options?: FaultOptions & { from?: number; price?: number | bigint }): Promise<void>;
+
+  /** Gives a client a place in the network, and returns the addresses at which it reaches each node. */
+  client(name: string, options?: { region?: string }): Promise<{ rpc: string; websocket: string; grpc: string; tpu: string }[]>;
 
   /** Sets a node's wall clock ahead, or behind if `ms` is negative. */
   skew(node: number, ms: number, options?: FaultOptions): Promise<void>;

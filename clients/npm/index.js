@@ -176,6 +176,15 @@ class Localnet extends FaultCommands {
     return this.nodes[index];
   }
 
+  /** @type {Api['client']} */
+  async client(name, options = {}) {
+    warnUnknown(options, ['region']);
+    await this.order('client', name, ...toFlags(options, { region: 'region' }));
+    /** @type {{ name: string, nodes: Awaited<ReturnType<Api['client']>> }[]} */
+    const clients = /** @type {any} */ (this.#cluster()).clients;
+    return clients.find((client) => client.name === name.trim().toLowerCase())?.nodes ?? [];
+  }
+
   /** @type {Api['fund']} */
   async fund(address, lamports = LAMPORTS_PER_SOL) {
     if (!ADDRESS.test(base58(address) ?? '')) {

@@ -4,6 +4,7 @@ import { box, boxKey, figure, h, label, legend, line, lineKey, picture, remark, 
 import { latestWords, nodeEvent } from './events.js';
 import { counted } from './explorer/values.js';
 import { rpcSlot } from './numbering.js';
+import { senderTables } from './senders.js';
 /** @import { Answer, ClusterEvent, Content, Context, Forwarding, Forwards, Member, View } from './explorer/types.js' */
 /** @typedef {Forwards & { from: Member, leader: Member }} NamedForwards */
 
@@ -98,6 +99,7 @@ export function gulfStreamView(context) {
       schedulePicture(context, forwards),
     ],
     tables: [
+      senderTables(context),
       table('Totals since each node started', ['node', 'from RPC', 'forwards', 'retries', 'landed', 'lost', 'waiting'], totals),
       !moment.isLatest && remark(`These totals are of ${latestWords(source)}, not of the moment on the slider.`),
       recent.length

@@ -23,6 +23,12 @@ CALLS: list[tuple[Callable[[Localnet], None], str]] = [
     (lambda net: net.skip(1, duration="1h"), "node-1 skips.* 3600 s"),
     (lambda net: net.withhold(1, "votes", duration="1h"), "node-1 withholds votes.* 3600 s"),
     (lambda net: net.flood("repair", source=1, rate=5, duration="1h"), "node-1 floods.* repair, 5 per.* 3600 s"),
+    (
+        lambda net: net.congest("US517G5965aydkZ46HS38QLi7UQiSojurfbQfKCELFx", source=1, price=7, duration="1h"),
+        "node-1 congests US517.* at 7 .* 3600 s",
+    ),
+    (lambda net: net.client("bot"), "bot reaches the nodes at"),
+    (lambda net: net.link("bot", 1, delay_ms=5), "link bot to 1: 5 ms late"),
     (lambda net: net.skew(1, -20, duration="1h"), "node-1 .* -20 ms.* 3600 s"),
     (lambda net: net.slow_disk(1, 5, duration="1h"), "node-1 has a slow disk: 5 ms.* 3600 s"),
     (lambda net: net.slow_cpu(1, 2, duration="1h"), "node-1 has a slow CPU: .* 2 times.* 3600 s"),

@@ -11,7 +11,7 @@ use sundog_console::{
     cluster::{Cluster, hosts::ConsoleInfo},
     control,
 };
-use sundog_faults::{End, Order, notation};
+use sundog_faults::{End, FEED, Order, Party, notation};
 
 /// Makes the grammar of all commands accept host names, if the `arguments` give a fault command to a console.
 pub(crate) fn accepted_by(command: Command, arguments: &[OsString]) -> Command {
@@ -64,15 +64,22 @@ fn with_nodes(
         verb.mut_args(|arg: Arg| {
             let read = read.clone();
             match arg.get_id().as_str() {
-                "from" | "to" if is_link => {
-                    arg.value_parser(move |text: &str| text.parse().or_else(|_| read(text).map(|node| End(Some(node)))))
-                }
+                "from" | "to" if is_link => arg.value_parser(move |text: &str| link_end(text, &read)),
                 "node" | "to" => arg.value_parser(read),
                 "groups" => arg.value_parser(move |text: &str| numbered_groups(text, &read)),
                 _ => arg,
             }
         })
     })
+}
+
+/// A console has no clients, so any name but the feed's is a host's.
+fn link_end(text: &str, read: &impl Fn(&str) -> Result<usize, String>) -> Result<Party, String> {
+    match text.parse() {
+        Ok(Party::Nodes(nodes)) => Ok(Party::Nodes(nodes)),
+        Ok(Party::Outside(name)) if name == FEED => Ok(Party::Outside(name)),
+        _ => Ok(Party::Nodes(End(Some(read(text)?)))),
+    }
 }
 
 /// Replaces the nodes in some groups with their numbers, and keeps what separates them.
@@ -122,6 +129,7 @@ mod tests {
             ("partition paris, 2 | tokyo", "partition 0,2 1"),
             ("link tokyo all --block", "link 1 all --block"),
             ("link 2 paris --block", "link 2 0 --block"),
+            ("link feed tokyo --loss 5", "link feed 1 --loss=5"),
             ("equivocate tokyo --to paris,2", "equivocate 1 --to=0,2"),
             ("withhold votes votes --for 3s", "withhold 2 votes --for 3 s"),
             ("skip node-0", "skip 0"),

@@ -35,7 +35,7 @@ mod timers;
 pub use command::{Act, FaultCommand, File};
 pub use diversion::{Diversion, DiversionStep};
 pub use fault::{Fault, Flaw, Flood, HOT_ACCOUNT, NodeFault, NodeFaults, Withheld};
-pub use link::{End, Link, LinkOrder};
+pub use link::{End, Link, LinkOrder, Party};
 pub use network::{Endpoint, Network};
 pub use notation::Span;
 pub use order::Order;

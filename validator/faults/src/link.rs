@@ -176,8 +176,9 @@ impl LinkFaults {
 }
 
 /// What an argument of `link` names.
-#[derive(Clone)]
-enum Party {
+#[derive(Clone, Debug)]
+pub enum Party {
+    /// One node, or all.
     Nodes(End),
     /// A client, or the feed.
     Outside(String),

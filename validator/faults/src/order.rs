@@ -192,7 +192,8 @@ mod tests {
         restart --hard-fork;restart --hard-fork=9;add;heal;partition 0,1 2;equivocate 1;equivocate 1 --to=0,2;spoil 1 ticks;\
         link 0 all --one-way --block --loss=0.5 --delay=1 --jitter=2 --duplicate=3 --rate=9 --protocol=gossip,votes;skip 1;\
         withhold 1 votes;flood repair --from=1 --rate=5 --price=7;skew 1 -20;skew 1 +20;slow-disk 1 5;full-disk 1;corrupt 1;\
-        lag 1 9;hang-up 1;truncate 1 5;diverge 1;forge 1;foreign 1;downgrade 1;pace 1 90;slow-cpu 1 30";
+        lag 1 9;hang-up 1;truncate 1 5;diverge 1;forge 1;foreign 1;downgrade 1;pace 1 90;slow-cpu 1 30;\
+        congest 11111111111111111111111111111112 --from=1 --price=7";
 
     #[test]
     fn every_verb_is_printed_as_it_was_read_and_takes_a_time_if_it_lasts() {

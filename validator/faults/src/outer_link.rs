@@ -122,7 +122,7 @@ mod tests {
         for line in [
             "link bot all --delay=80",
             "link bot 1 --one-way --block",
-            "link 1 bot --one-way --loss=2.5 --for 3s",
+            "link 1 bot --one-way --loss=2.5 --for 3 s",
             "link feed 0 --duplicate=10",
         ] {
             assert_eq!(line.parse::<Order>().unwrap().to_string(), line);

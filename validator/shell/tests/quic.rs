@@ -329,6 +329,7 @@ async fn a_peer_gets_shreds_over_udp_until_it_shows_that_it_takes_quic() {
     let udp = Sender::Address(out.local_addr().expect("it is bound"));
     let [gossip, repair, serve_repair, votes] = [(); 4].map(|()| Arc::clone(&out));
     let outgoing = Outgoing {
+        shred_feed: None,
         gossip,
         repair,
         serve_repair,

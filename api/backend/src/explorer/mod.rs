@@ -6,6 +6,7 @@
 //!   pages/       the explorer: recent transactions, blocks and accounts
 //!   explain/     what one transaction did, and why it failed
 //!   trace/       one transaction's path through this node
+//!   arrivals     what became of the newest transactions, for the report on their senders
 //!   failures     the transactions that were rejected, dropped, or failed in a block
 //!   mechanisms/  what Proof of History, Turbine, Gulf Stream and gossip did
 //! ```
@@ -22,6 +23,7 @@
 //! # What this module does not know
 //! Sockets, other nodes' state, or how an answer is displayed.
 
+pub mod arrivals;
 mod explain;
 pub mod failures;
 mod forks;

@@ -35,6 +35,8 @@ impl Records<'_> {
         } = self;
         Ok(match question {
             Question::Failures => Some(self.failure_reports().to_json()),
+            // These records find marks only by signature. A real node answers with `arrivals::describe`.
+            Question::Arrivals(_) => None,
             Question::Shreds(number) => {
                 // A recording asks for every shred of every block, so this is serialized by optimized code.
                 let report = turbine::report(ledger, view, RpcSlot::new(number.get())).map_err(unreadable)?;

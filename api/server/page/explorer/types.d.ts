@@ -186,6 +186,18 @@ export interface Forwards {
   at: number; slot: number; to: string; leader_slot: number | null; transactions: number;
   ledger_slot: number; ledger_leader_slot: number | null;
 }
+export interface SenderReport {
+  by: 'sender' | 'payer';
+  first_slot: number | null;
+  rows: {
+    address: string;
+    received: number;
+    landed: number;
+    pending: number;
+    latency_slots: { p50: number; p90: number } | null;
+    losses: { reason: string; leader: string; transactions: number; winning_price: number | null }[];
+  }[];
+}
 export interface Forwarding {
   forwards: Forwards[];
   totals: { submitted: number; forwarded: number; retried: number; landed: number; lost: number; waiting: number };

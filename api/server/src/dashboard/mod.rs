@@ -4,6 +4,7 @@ mod idls;
 mod lists;
 mod lookup;
 pub mod page;
+mod senders;
 
 pub use idls::{WorkspaceIdls, decode_with};
 pub use lookup::Lookup;
@@ -25,6 +26,7 @@ use std::{
     time::Duration,
 };
 use sundog_client::dashboard::{NumberedBatch, Outcome, SILENT_HEADER, TOKEN_HEADER};
+use sundog_reports::queries::senders::Grouping;
 use sundog_reports::{
     queries::{Answer, Gathered, NodeId, Numbering, Question, Unanswered, query::rank_poh, subject::Subject},
     telemetry::{Batch, DiagnosisHistory, Glance, trace::Journey},
@@ -191,6 +193,8 @@ fn route(site: &dyn Site, follower: &Mutex<Follower>, request: &Parts, body: &[u
         (&Method::POST, Some("act")) => act(site, &request.headers, body),
         (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(page::live()).into_response()),
         (&Method::GET, Some("diagnosis")) => Ok(json(&lock(follower).catch_up(site).diagnosis())),
+        (&Method::GET, Some("senders")) => Ok(respond(request, senders::read(site, Grouping::Sender))),
+        (&Method::GET, Some("payers")) => Ok(respond(request, senders::read(site, Grouping::Payer))),
         (&Method::GET, Some("diagnoses")) => Ok(diagnoses(site)),
         (&Method::GET, Some(path)) if path.starts_with("explore/") => explore(site, request),
         (&Method::GET, Some(path)) if path.starts_with("list/") => {

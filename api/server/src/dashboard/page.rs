@@ -24,6 +24,7 @@ const SOURCES: &str = concat!(
     include_str!("../../page/slots.js"),
     include_str!("../../page/turbine.js"),
     include_str!("../../page/poh.js"),
+    include_str!("../../page/senders.js"),
     include_str!("../../page/gulfstream.js"),
     include_str!("../../page/ring.js"),
     include_str!("../../page/messages.js"),

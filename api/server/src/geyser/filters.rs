@@ -374,8 +374,9 @@ impl TransactionFilter {
         if let Some(signature) = &self.signature {
             return vec![Selector::Address(selecting(signature))];
         }
-        let required = self.required.first().copied().map(Selector::Address);
-        self.included
+        let required = self.accounts.required.first().copied().map(Selector::Address);
+        self.accounts
+            .included
             .selectors()
             .unwrap_or_else(|| vec![required.unwrap_or(Selector::Everything)])
     }

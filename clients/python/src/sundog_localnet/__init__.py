@@ -211,6 +211,15 @@ class Localnet(Cheatcodes, FaultCommands):
         self.order("add", *setup_flags(binary, settings))
         return self.nodes[index]
 
+    def client(self, name: str, *, region: str | None = None) -> list[Node]:
+        """Gives a client a place in the network, and returns the nodes with the URLs at which it reaches them."""
+        self.order("client", name, *([f"--region={region}"] if region else []))
+        placed = next(client for client in self._cluster()["clients"] if client["name"] == name.strip().lower())
+        return [
+            Node(node.name, node.identity, route["rpc"], route["websocket"], route["grpc"])
+            for node, route in zip(self.nodes, placed["nodes"], strict=True)
+        ]
+
     def fund(self, address: object, lamports: int = LAMPORTS_PER_SOL) -> str:
         """Pays lamports to an address, and waits until that is confirmed. Returns the transaction's signature.
 

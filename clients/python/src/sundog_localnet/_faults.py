@@ -9,7 +9,7 @@ from ._error import LocalnetError, coded
 from ._genesis import File
 from ._wording import FAULT_OPTIONS, worded
 
-Endpoint = int | Literal["all"]
+Endpoint = int | str
 Flaw = Literal["hash", "ticks", "transaction", "erasure"]
 Flood = Literal["transactions", "heavy", "programs", "duplicates", "votes", "gossip", "proofs", "repair", "shreds"]
 Protocol = Literal["gossip", "turbine", "repair", "votes", "transactions", "sync"]
@@ -108,8 +108,9 @@ class FaultCommands(ABC):
         rate_kbit: int | None = None,
         duration: str | None = None,
     ) -> None:
-        """Degrades the traffic between two nodes. Without options, restores the link.
+        """Degrades the traffic on a link. Without options, restores the link.
 
+        source, destination: a node, "all" nodes, a client's name, or "feed".
         one_way: affects only what `source` sends to `destination`.
         protocols: affects only these. "sync" can only be blocked.
         jitter_ms: adds a random delay of up to this much to each packet, which reorders some.
@@ -161,6 +162,15 @@ class FaultCommands(ABC):
         price: the compute unit price of its transactions, in micro-lamports.
         """
         self._run("flood", kind, f"--from={source}", rate=rate, price=price, duration=duration)
+
+    def congest(
+        self, *accounts: object, source: int = 0, price: int | None = None, duration: str | None = None
+    ) -> None:
+        """Fills the compute limit of these accounts in every leader's blocks, at the expense of the node `source`.
+
+        price: the compute unit price of the competing transactions, in micro-lamports. Default: 1,000,000.
+        """
+        self._run("congest", *map(str, accounts), f"--from={source}", price=price, duration=duration)
 
     def skew(self, node: int, ms: int, *, duration: str | None = None) -> None:
         """Sets a node's wall clock ahead, or behind if `ms` is negative."""

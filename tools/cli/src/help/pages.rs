@@ -80,8 +80,8 @@ const LOCALNET: &[Group] = &[
     lists(
         "More commands",
         &[
-            ("Nodes", "kill restart pause resume add set-identity"),
-            ("Faults", "partition link lag skip equivocate flood heal"),
+            ("Nodes", "kill restart pause resume add set-identity client"),
+            ("Faults", "partition link lag skip equivocate flood congest heal"),
             ("State", "save restore export-snapshot save-dashboard"),
             (
                 "Cheatcodes",
@@ -94,7 +94,7 @@ const LOCALNET: &[Group] = &[
 /// The commands in `sundog localnet --help`.
 pub(crate) const LOCALNET_COMMANDS: &[Group] = &[
     rows("Everyday commands", "start stop status airdrop dashboard logs"),
-    rows("Nodes", "kill restart pause resume add set-identity"),
+    rows("Nodes", "kill restart pause resume add set-identity client"),
     rows("Faults", REST),
     rows("State", "save restore save-dashboard"),
     rows(
@@ -211,6 +211,7 @@ sundog localnet spoil 2 ticks
 sundog localnet skip 2 --for 30s
 sundog localnet withhold 2 votes
 sundog localnet flood transactions --rate 5000 --for 10s
+sundog localnet congest ADDRESS --price 2000000 --for 30s
 sundog localnet skew 2 +2000
 sundog localnet slow-disk 2 500
 sundog localnet slow-cpu 2 200 --for 30s

@@ -18,6 +18,7 @@
 //! # What this module does not know
 //! Sockets, ledgers, and how a reply is displayed.
 
+pub mod arrivals;
 pub mod decodable;
 pub mod entries;
 pub mod executions;
@@ -35,6 +36,7 @@ pub mod query;
 mod question;
 pub mod queue;
 mod replies;
+pub mod senders;
 pub mod shreds;
 pub mod subject;
 pub mod text;

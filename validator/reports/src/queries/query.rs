@@ -2,6 +2,7 @@
 
 use crate::queries::{
     Answer, NodeId, Question, Reply, Silence, Source, Unanswered,
+    arrivals::{ARRIVALS_MAX, Arrivals},
     executions::{Executions, RecordingReport, WriterReport},
     failures::FailureReport,
     features::FeatureReport,
@@ -39,6 +40,11 @@ pub fn poh(slot: RpcSlot) -> Query<PohReport> {
 /// The recent forwards, and the node's current slot.
 pub fn gulfstream() -> Query<GulfStreamReport> {
     Query::of_all("explore/gulfstream")
+}
+
+/// What became of the newest transactions, as many as a node reports.
+pub fn arrivals() -> Query<Arrivals> {
+    Query::of_all(Question::Arrivals(ARRIVALS_MAX))
 }
 
 /// The newest gossip messages.
@@ -168,7 +174,7 @@ facts!(
     GulfStreamReport,
     GossipReport
 );
-facts!(Executions, RecordingReport, WriterReport, FeatureReport);
+facts!(Arrivals, Executions, RecordingReport, WriterReport, FeatureReport);
 facts!(ListPage, Vec<Placement>, SlotPage, AccountPage, HoldingsPage, Abilities);
 
 /// Adds to answers on their way to a client. One that does not parse is passed on, for the client to report.

@@ -12,6 +12,8 @@ pub enum Question {
     Transaction(Signature),
     /// Which transactions went wrong lately.
     Failures,
+    /// What became of the newest transactions, up to this many.
+    Arrivals(usize),
 }
 
 impl fmt::Display for Question {
@@ -20,6 +22,7 @@ impl fmt::Display for Question {
             Self::Shreds(slot) => write!(f, "shreds/{slot}"),
             Self::Transaction(signature) => write!(f, "transaction/{signature}"),
             Self::Failures => f.write_str("failures"),
+            Self::Arrivals(limit) => write!(f, "arrivals/{limit}"),
         }
     }
 }
@@ -38,6 +41,10 @@ impl FromStr for Question {
                 .parse()
                 .map(Self::Transaction)
                 .or(Err("the signature must be 64 bytes in base58")),
+            Some(("arrivals", limit)) => limit
+                .parse()
+                .map(Self::Arrivals)
+                .or(Err("the limit must be a whole number")),
             None if path == "failures" => Ok(Self::Failures),
             _ => Err("ask for diagnosis, failures, notes/NUMBER, shreds/SLOT or transaction/SIGNATURE"),
         }

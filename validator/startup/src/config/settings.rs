@@ -322,10 +322,10 @@ settings! {
     tpu_max_fwd_unstaked_connections: usize as "COUNT";
     /// UDP addresses that get a copy of every shred of this node's own blocks. Repeat the flag, or separate with commas.
     /// With it on every leader, a reader gets the whole chain.
-    #[arg(long = "shred-receiver-address", value_delimiter = ',')]
+    #[arg(long = "shred-receiver-address", visible_alias = "shred-receiver-addresses", value_delimiter = ',')]
     shred_receiver_addresses: Vec<String> as "HOST:PORT" = Vec::new();
     /// UDP addresses that get a copy of every shred that this node receives through Turbine from other leaders.
-    #[arg(long = "shred-retransmit-receiver-address", value_delimiter = ',')]
+    #[arg(long = "shred-retransmit-receiver-address", visible_alias = "shred-retransmit-receiver-addresses", value_delimiter = ',')]
     shred_retransmit_receiver_addresses: Vec<String> as "HOST:PORT" = Vec::new();
     /// The format of the log: `text`, or `json` for one object on each line. Default: text.
     log_format: LogFormat as "FORMAT" = LogFormat::Text;

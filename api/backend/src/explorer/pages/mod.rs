@@ -125,7 +125,7 @@ impl Site for Explorer {
             Question::Failures => amend(&mut gathered.answers, |list| {
                 bundles::add_to_failures(&self.chain, list)
             }),
-            Question::Shreds(_) => {}
+            Question::Shreds(_) | Question::Arrivals(_) => {}
         }
         Ok(gathered)
     }

@@ -30,14 +30,24 @@ pub(super) fn list(marks: &[Mark], forks: &Forks<'_>) -> Vec<TracedStep> {
             None => distinct.push((&mark.step, traced)),
         }
     }
-    distinct.into_iter().map(|(_, traced)| traced).collect()
+
+    // If the node then dropped it, having been outbid is the better explanation.
+    let mut steps: Vec<TracedStep> = distinct.into_iter().map(|(_, traced)| traced).collect();
+    if steps.iter().any(|step| step.blame > 0) {
+        blame_outbids(&mut steps);
+    }
+    steps
+}
+
+fn blame_outbids(steps: &mut [TracedStep]) {
+    for step in steps.iter_mut().filter(|step| step.kind == MarkKind::Outbid) {
+        step.blame = BLAME_LIKELY;
+    }
 }
 
 /// Ends the steps of a transaction that can no longer land. A leader notices the expiry only when it has room for it.
 pub(super) fn add_expiry(steps: &mut Vec<TracedStep>, marks: &[Mark]) {
-    for step in steps.iter_mut().filter(|step| step.kind == MarkKind::Outbid) {
-        step.blame = BLAME_LIKELY;
-    }
+    blame_outbids(steps);
     if marks.iter().any(Mark::is_expiry) {
         return;
     }

@@ -1,5 +1,6 @@
 //! Streams over a journal and a ledger that the tests fill.
 
+mod deshred;
 mod limits;
 
 use crate::geyser::{
@@ -24,9 +25,10 @@ use sundog_rpc::{BankView, ChainEvent, Commitment};
 use sundog_types::{
     Hash, Pubkey, Slot,
     block::{AccountWrite, BlockDetails},
+    entry::DeshreddedBatch,
     executed::{ExecutedTransaction, StatusMeta, TokenBalance},
 };
-use tokio::sync::watch;
+use tokio::sync::{broadcast, watch};
 use yellowstone_grpc_proto::{
     geyser::{
         self as proto, SubscribeRequest, subscribe_request_filter_accounts_filter::Filter,
@@ -40,6 +42,7 @@ struct Node {
     journal: watch::Sender<Journal>,
     ledger: Mutex<BTreeMap<Slot, (FrozenBlock, Commitment)>>,
     timeline: Mutex<Arc<Timeline>>,
+    batches: broadcast::Sender<DeshreddedBatch>,
 }
 
 impl Source for Node {
@@ -66,6 +69,10 @@ impl Source for Node {
 
     fn newest_bank(&self, _: Commitment) -> Arc<dyn BankView> {
         unreachable!("streams read no bank")
+    }
+
+    fn subscribe_to_batches(&self) -> Option<broadcast::Receiver<DeshreddedBatch>> {
+        Some(self.batches.subscribe())
     }
 
     fn timeline(&self) -> Arc<Timeline> {
@@ -121,6 +128,7 @@ impl Node {
             journal: watch::Sender::new(Journal::new(Slot::ZERO)),
             ledger: Mutex::default(),
             timeline: Mutex::default(),
+            batches: broadcast::Sender::new(4),
         })
     }
 

@@ -81,7 +81,10 @@ impl Story {
                 Self::new(Status::Dropped, "dropped: its block was abandoned")
             }
             Outcome::RolledBack(..) => Self::new(Status::Pending, "not landed: its block was abandoned"),
-            Outcome::Pending => Self::new(Status::Pending, "not landed yet: it is on its way to a leader"),
+            Outcome::Pending => match Outcome::latest_outbid(reports) {
+                Some((name, mark)) => Self::new(Status::Pending, format!("not landed yet: {name} {}", mark.words)),
+                None => Self::new(Status::Pending, "not landed yet: it is on its way to a leader"),
+            },
             Outcome::Rejected((name, rejection)) => {
                 let rejected = match &rejection.why {
                     Some(why) => format!("rejected by {name} ({why})"),

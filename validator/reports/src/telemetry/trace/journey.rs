@@ -220,6 +220,8 @@ pub(super) fn where_it_waits(nodes: &[NodeReport]) -> String {
         format!("{} {}, but that block is not complete.", report.name, mark.words)
     } else if let Some(why) = nodes.iter().find_map(|report| report.bundle.as_ref()?.why.as_ref()) {
         format!("Its bundle has not landed yet: {why}.")
+    } else if let Some((name, mark)) = Outcome::latest_outbid(nodes) {
+        format!("It waits for a later block, because {name} {}.", mark.words)
     } else if let Some(name) = forward_steps::cut_off(nodes) {
         stopped(name, "cannot reach a leader: none of its forwards has arrived")
     } else if let Some((name, queue)) = next_queue(nodes) {

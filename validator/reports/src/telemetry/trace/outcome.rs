@@ -1,6 +1,6 @@
 //! The one outcome of a transaction, which `sundog trace`, `sundog explain` and the dashboard all show.
 
-use super::report::{BlockReport, Fate, Mark, NodeReport, marks};
+use super::report::{BlockReport, Fate, Mark, MarkKind, NodeReport, marks};
 use crate::queries::{
     Reply,
     transaction::{Rejection, TransactionReport},
@@ -67,6 +67,14 @@ impl<'a> Outcome<'a> {
             None if marks(nodes).next().is_some() => Self::Pending,
             None => Self::Unknown,
         }
+    }
+
+    /// The last time that a leader had no room for the transaction.
+    #[must_use]
+    pub fn latest_outbid(nodes: &'a [Reply<TransactionReport>]) -> Option<Reported<'a, Mark>> {
+        let outbids = marks(nodes).filter(|(_, mark)| mark.kind == MarkKind::Outbid);
+        let (report, mark) = outbids.max_by_key(|(_, mark)| mark.at)?;
+        Some((&report.name, mark))
     }
 }
 

@@ -11,7 +11,7 @@ use axum::{
 use std::sync::Arc;
 use sundog_backend::{
     explorer::{
-        Records,
+        Records, arrivals,
         mechanisms::shreds::{ShredsError, SlotShreds},
         numbers,
     },
@@ -20,7 +20,7 @@ use sundog_backend::{
 use sundog_client::node_report::{self, NodeReport};
 use sundog_os::clock::unix_ms;
 use sundog_reports::{
-    queries::{Answer, Gathered, NodeId, Numbering, Question, Unanswered},
+    queries::{Answer, Facts as _, Gathered, NodeId, Numbering, Question, Unanswered},
     telemetry::{Batch, Member, Note, NoteKind},
 };
 use sundog_rpc::rest::{Page, READY_PATH};
@@ -191,6 +191,19 @@ impl Site for Sources {
             .view
             .load_full()
             .ok_or_else(|| Unanswered::by_this_node("is starting"))?;
+        let node = NodeId::of(&view.gossip_now.me);
+        if let Question::Arrivals(limit) = question {
+            // The node's thread skips a locked list, so the work is done on a copy.
+            let mut notes = lock(&self.notes);
+            notes.marks.enlarge();
+            let marks = notes.marks.marks().clone();
+            let has_evicted = notes.marks.has_evicted();
+            drop(notes);
+
+            let facts = arrivals::describe(&marks, has_evicted, limit, &self.ledger, &view)?.to_json();
+            return Ok([Answer { node, facts }].into_iter().collect());
+        }
+
         let failures = lock(&self.notes).failures.clone();
         let marks_of = |signature: &Signature| {
             lock(&self.notes)
@@ -210,10 +223,7 @@ impl Site for Sources {
             marks: &marks_of,
         };
         let facts = records.answer(question)?;
-        let answer = facts.map(|facts| Answer {
-            node: NodeId::of(&view.gossip_now.me),
-            facts,
-        });
+        let answer = facts.map(|facts| Answer { node, facts });
         Ok(answer.into_iter().collect())
     }
 }

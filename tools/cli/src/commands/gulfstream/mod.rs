@@ -1,14 +1,20 @@
-//! `sundog gulfstream`: forwarded transactions beside the leader schedule.
+//! `sundog gulfstream`: forwarded transactions beside the leader schedule, and what became of each sender's.
+
+mod senders;
 
 use crate::{printer::print_page, query::nodes::Target};
 use anyhow::Context as _;
-use clap::Args;
+use clap::{
+    Args,
+    builder::{PossibleValuesParser, TypedValueParser as _},
+};
 use serde_json::{Value, json};
 use sundog_console::nodes::Nodes;
 use sundog_reports::queries::{
     Reply,
     gulfstream::{Forwards, GulfStreamReport, Totals, Window},
     query,
+    senders::{Grouping, SenderReport},
     text::grouped,
 };
 use sundog_terminal::{
@@ -16,6 +22,7 @@ use sundog_terminal::{
     screen::Screen,
     table::{Column, Table},
 };
+use sundog_types::RpcSlot;
 
 /// The most senders that are named in one row.
 const SENDERS_MAX: usize = 3;
@@ -24,10 +31,21 @@ const SENDERS_MAX: usize = 3;
 #[derive(Args)]
 #[command(after_help = "Examples:
   sundog gulfstream
-  sundog gulfstream --json")]
+  sundog gulfstream --by payer --since 1200
+  sundog gulfstream --csv")]
 pub(crate) struct GulfstreamArgs {
     #[command(flatten)]
     target: Target,
+    /// Group the transactions by the identity that sent them to the TPU, or by their fee payer.
+    #[arg(long, value_name = "GROUP", default_value = "sender")]
+    #[arg(value_parser = PossibleValuesParser::new(["sender", "payer"]).map(|by| if by == "payer" { Grouping::Payer } else { Grouping::Sender }))]
+    by: Grouping,
+    /// Count only the transactions that arrived from this slot on.
+    #[arg(long, value_name = "SLOT")]
+    since: Option<u64>,
+    /// Print only the senders, as CSV, with a line for each reason and leader that lost any of their transactions.
+    #[arg(long, conflicts_with = "json")]
+    csv: bool,
 }
 
 type Report = Reply<GulfStreamReport>;
@@ -38,6 +56,10 @@ pub(crate) fn run(args: &GulfstreamArgs) -> anyhow::Result<()> {
 }
 
 fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
+    if args.csv {
+        return senders::print_csv(&sender_report(args, nodes)?);
+    }
+
     let names = nodes.names();
     let mut reports = query::gulfstream().ask(nodes)?;
     for report in &mut reports {
@@ -47,8 +69,13 @@ fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
         .iter()
         .max_by_key(|report| report.slot)
         .context("the nodes are starting; try again")?;
+
+    // A node of an older release has no such report. It is named in a warning, and the rest is still shown.
+    let by_sender = sender_report(args, nodes).ok();
     if args.target.json {
-        say_json(&to_json(newest, &reports));
+        let mut json = to_json(newest, &reports);
+        json["senders"] = json!(by_sender);
+        say_json(&json);
         return Ok(());
     }
 
@@ -64,7 +91,7 @@ fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
         rows.push([
             format!("{now}{first_slot}–{last_slot}"),
             names.of_identity(leader).to_owned(),
-            senders(window, &reports),
+            forwarders(window, &reports),
         ]);
     }
     let is_idle = rows.iter().all(|[.., senders]| senders.is_empty());
@@ -77,7 +104,10 @@ fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
 
     lines.push(String::new());
     lines.extend(totals(&reports));
-    if is_idle {
+    if let Some(report) = by_sender.filter(|report| !report.rows.is_empty()) {
+        lines.push(String::new());
+        lines.extend(senders::lines(&report, names));
+    } else if is_idle {
         lines.extend([
             String::new(),
             "Nothing was forwarded for these slots. `sundog trace` sends a transfer.".to_owned(),
@@ -91,6 +121,15 @@ fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
         &lines,
     );
     Ok(())
+}
+
+fn sender_report(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<SenderReport> {
+    let arrivals: Vec<_> = query::arrivals()
+        .ask(nodes)?
+        .into_iter()
+        .map(|reply| reply.facts)
+        .collect();
+    Ok(SenderReport::of(&arrivals, args.by, args.since.map(RpcSlot::new)))
 }
 
 /// The output leaves out the ledger's slots, which only the dashboard needs.
@@ -124,7 +163,7 @@ fn to_json(newest: &Report, reports: &[Report]) -> Value {
     json!({"slot": newest.slot, "schedule": schedule, "nodes": nodes})
 }
 
-fn senders(window: &Window, reports: &[Report]) -> String {
+fn forwarders(window: &Window, reports: &[Report]) -> String {
     let mut parts = Vec::new();
     let mut total = 0_u64;
     for report in reports {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import Client, { CommitmentLevel, CompressedAccountFilterSet, SubscribeRequest, txEncode } from '@triton-one/yellowstone-grpc';
+import Client, { CommitmentLevel, CompressedAccountFilterSet, SubscribeDeshredRequest, SubscribeRequest, txDeshredEncode, txEncode } from '@triton-one/yellowstone-grpc';
 import { FINALIZED_MS, cluster, until, within } from '../cluster.mjs';
 
 const { CONFIRMED, FINALIZED, PROCESSED } = CommitmentLevel;
@@ -64,6 +64,33 @@ describe('Yellowstone gRPC', { concurrency: true }, () => {
     assert.deepEqual(account.account.account.txnSignature, status.transactionStatus.signature);
     const encoded = txEncode.encode(transaction.transaction.transaction, txEncode.encoding.Json, 0, true);
     assert.deepEqual(encoded.transaction.signatures, [signature]);
+  });
+
+  test('SubscribeDeshred sends each of 200 payments, as JSON-RPC has them', async () => {
+    const payee = (await rpc('getBlock', await rpc('getSlot', { commitment: 'confirmed' }), { commitment: 'confirmed', transactionDetails: 'none' })).previousBlockhash;
+    const stream = await (await connect()).subscribeDeshred();
+    stream.write(SubscribeDeshredRequest.fromPartial({ deshredTransactions: { mine: { vote: false, accountInclude: [payee] } } }));
+    stream.write(SubscribeDeshredRequest.fromPartial({ ping: { id: 1 } }));
+
+    const { promise: subscribed, resolve } = Promise.withResolvers();
+    const decoded = new Map();
+    const reading = read(stream, ({ pong, deshredTransaction }) => {
+      if (pong) resolve();
+      if (deshredTransaction) {
+        const { signature, transaction } = txDeshredEncode.encode(deshredTransaction.transaction, txEncode.encoding.Base64);
+        decoded.set(signature, transaction);
+      }
+      return decoded.size === 200;
+    });
+    await Promise.race([subscribed, reading]);
+    const signatures = [];
+    for (let count = 0; count < 200; count++) signatures.push(await rpc('requestAirdrop', payee, 1_000_000 + count));
+    await reading;
+
+    for (const signature of signatures) {
+      const landed = await until('it is confirmed', FINALIZED_MS, async () => (await rpc('getTransaction', signature, { commitment: 'confirmed', encoding: 'base64' })) ?? undefined);
+      assert.deepEqual(decoded.get(signature), landed.transaction);
+    }
   });
 
   test('finalized blocks are those of JSON-RPC, live and from the ledger', async () => {

@@ -125,11 +125,10 @@ function momentRemark({ past, moment, source, ui }) {
 function frame(context) {
   const { past, source, ui, set, go, open } = context;
   const alarm = (...parts) => h('div', { class: 'card alarm', role: 'alert' }, parts);
-  const alarms = (silent) => h('div', {},
+  const alarms = h('div', {},
     ui.trouble && alarm(ui.trouble),
-    h('div', { role: 'status' }, silent.length > 0 && remark(`Some details are missing: ${silent.map(({ name, why }) => `${name} ${why}`).join('; ')}.`)),
     past.broken && alarm(h('p', {}, past.broken.words), button('Go to that moment', () => go(past.broken.at))));
-  if (past.first > past.last) return [summary(context), alarms([]), h('main', {}, remark('Waiting for the first slot…'))];
+  if (past.first > past.last) return [summary(context), alarms, h('main', {}, remark('Waiting for the first slot…'))];
   const nodes = past.nodes.slice(ui.page * NODES_SHOWN, (ui.page + 1) * NODES_SHOWN);
   const views = past.isAlpenglow ? ALPENGLOW_VIEWS : VIEWS;
   const tab = ([name, [words]]) => {
@@ -144,10 +143,13 @@ function frame(context) {
   const { content, events } = explorerPage
     ? { content: h('article', {}, explorerPage({ ...context, nodes }), pager(context)), events: past.events.items }
     : clusterView({ ...context, nodes }, views.get(ui.view));
+  // The content has asked its questions by now.
+  const silent = source.takeSilent().map(({ name, why }) => `${name} ${why}`);
   const showsPresent = explorerPage && source.isLive && ui.at === undefined;
-  return [summary(context), alarms(source.takeSilent()), h('main', {},
+  return [summary(context), alarms, h('main', {},
     h('nav', { 'aria-label': 'Views' }, [...views].map(tab)),
-    h('div', {}, !showsPresent && timeControls(context, events), momentRemark(context)),
+    h('div', {}, !showsPresent && timeControls(context, events)),
     statusBanner(context),
+    h('div', {}, momentRemark(context), silent.length > 0 && remark(`Some details are missing: ${silent.join('; ')}.`)),
     content)];
 }

@@ -3,6 +3,8 @@
 const TICK_MS = 200;
 /** How far a live page can go back. */
 const KEPT_MS = 30 * 60_000;
+/** A node's notes can reach the server this late, and still change the diagnosis of their second. */
+const LATE_NOTES_MS = 5000;
 /** The part of the state that a link holds. */
 const LINKED = ['view', 'at', 'slot', 'shred', 'signature', 'address', 'node', 'commitment', 'outcome', 'program', 'before', 'skip', 'votes'];
 /** The part that is about one page, and ends with it. */
@@ -75,7 +77,7 @@ function revealTab(width) {
 
 /** A past moment shows the server's diagnosis of it, so that every tab, link and saved file has the same. */
 function recallDiagnoses() {
-  const diagnoses = source.ask('diagnoses', shownAt > past.diagnosedUntil)?.[0]?.facts;
+  const diagnoses = source.ask('diagnoses', shownAt > past.diagnosedUntil - LATE_NOTES_MS)?.[0]?.facts;
   if (diagnoses) past.takeDiagnoses(diagnoses);
 }
 

@@ -71,7 +71,9 @@ export function transferCard(context) {
     signature && h('a', { href: hrefOf({ view: 'transaction', signature }), title: signature }, 'Its whole timeline'));
   if (!signature) return card('Your transfer', head);
 
-  const steps = (askTransaction(context, signature)?.sections ?? []).flatMap((section) => section.steps).filter(({ at }) => (at ?? 0) <= moment.at);
+  // A step without a time belongs to the one before it.
+  const all = (askTransaction(context, signature)?.sections ?? []).flatMap((section) => section.steps);
+  const steps = all.filter((_, index) => (all.slice(0, index + 1).findLast(({ at }) => at)?.at ?? 0) <= moment.at);
   const own = steps.filter(({ mechanism }) => lesson.mechanisms.includes(mechanism));
   const last = steps.at(-1);
   return card('Your transfer', head,

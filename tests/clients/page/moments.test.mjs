@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -119,9 +119,11 @@ describe('a halt that has ended', () => {
       await click('Forks');
       await click(tab);
       await holds('a newer block', async () => Number(await slotField()) > slot);
-
+    }
+    for (const tab of ['PoH', 'Turbine']) {
+      await click(tab);
       await page.getByRole('slider').fill('25');
-      await holds('an early block', async () => Number(await slotField()) < Number(await page.locator('#slot').textContent()) && Number(await slotField()) < 30);
+      await holds('an early block', async () => Number(await slotField()) < Number(await page.locator('#slot').textContent()) && Number(await slotField()) < slot);
       await click('Live');
       await holds('a newer block', async () => Number(await slotField()) > slot);
     }
@@ -135,14 +137,15 @@ describe('a halt that has ended', () => {
     await look('gossip-past');
     await page.goto(page.url().replace('view=gossip', 'view=features'));
     await shows('This page shows the present, not the moment on the slider');
-    assert.ok((await rowsOn(page, 'Unsupported gates')).length > 0);
+    await holds('unsupported gates', async () => (await rowsOn(page, 'Unsupported gates')).length > 0);
     await page.goto(page.url().replace(/#.*/, '#at=1'));
     await shows('That moment is no longer kept');
   });
 
   test('is served by a console on another port, through a forwarded one', async (t) => {
     const remote = { directory: join(scratch, 'console') };
-    const flags = ['--entrypoint', localnet.nodes[0].gossip, '--dashboard-port', '0', '--dir', remote.directory];
+    const { nodes: [{ gossip }] } = JSON.parse(readFileSync(join(localnet.directory, 'cluster.json')));
+    const flags = ['--entrypoint', gossip, '--dashboard-port', '0', '--dir', remote.directory];
     const watcher = spawn(process.env.SUNDOG_PROGRAM, ['console', ...flags], { stdio: 'ignore' });
     t.after(() => watcher.kill() && once(watcher, 'exit'));
     const url = new URL(await holds('the console', () => sundogIn(remote, 'localnet', 'dashboard')));

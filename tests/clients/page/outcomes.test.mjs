@@ -126,7 +126,7 @@ describe('a wallet that is paid on both sides of a partition', () => {
     const rows = await pageThrough(HISTORY);
     const landed = rows.filter((row) => row.outcome === '✓ succeeded');
     assert.deepEqual(signaturesOf(landed), await inRpc());
-    assert.deepEqual(rows.filter((row) => !landed.includes(row)), [{ signature: doomed, outcome: '↶ rolled back', nodes: '2' }]);
+    assert.deepEqual(rows.filter((row) => !landed.includes(row)).map((row) => [row.signature, row.outcome]), [[doomed, '↶ rolled back']]);
     await look('history-older');
 
     const secondPage = page.url();

@@ -171,7 +171,7 @@ export interface Step {
   mechanism: string; at: number | null; ms: number | null; text: string; detail: string; nodes: number[]; retry: boolean;
   tone: 'plain' | 'good' | 'waiting' | 'bad';
 }
-export interface Section { heading: [name: string, purpose: string]; steps: Step[]; fork: { outcome: 'won' | 'lost' | 'open' } | null }
+export interface Section { heading: [string, string]; steps: Step[]; fork: { outcome: 'won' | 'lost' | 'open' } | null }
 
 export interface GossipMessage { at: number; kind: string; from: string; text: string }
 export interface GossipTraffic { totals: Record<string, number>; messages: GossipMessage[] }

@@ -92,7 +92,7 @@ fn a_body_that_is_too_long_is_not_read() {
 }
 
 #[test]
-fn only_an_idl_may_be_a_large_body_that_is_not_hexadecimal() {
+fn a_large_body_that_is_not_hexadecimal_may_have_one_mebibyte_and_an_idl_more() {
     let is_read = |method: &str, bytes: usize| {
         let body = json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": ["z".repeat(bytes)] }).to_string();
         let caller = sundog_rpc::Caller {
@@ -105,7 +105,8 @@ fn only_an_idl_may_be_a_large_body_that_is_not_hexadecimal() {
     };
     assert!(is_read("surfnet_registerIdl", 2 << 20));
     assert!(!is_read("surfnet_registerIdl", 3 << 20));
-    assert!(!is_read("surfnet_setAccount", BODY_BYTES_MAX * 2));
+    assert!(is_read("surfnet_setAccount", (1 << 20) - 100));
+    assert!(!is_read("surfnet_setAccount", 1 << 20));
 }
 
 #[test]

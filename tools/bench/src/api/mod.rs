@@ -127,8 +127,8 @@ fn prepare(args: &ApiArgs, stretch: Duration, spinner: &Spinner) -> anyhow::Resu
     for (target, accounts) in targets {
         spinner.step(format!("creating {accounts} accounts on {}", target.name));
         let transfers = accounts * args.history / 1_000;
-        let workload = Workload::create(&target.client, accounts, transfers)
-            .with_context(|| format!("cannot fill {}", target.name))?;
+        let workload =
+            Workload::create(&target, accounts, transfers).with_context(|| format!("cannot fill {}", target.name))?;
         columns.push(Column {
             name: target.name.clone(),
             accounts,

@@ -129,6 +129,10 @@ impl Target {
         self.pids = cluster.nodes.iter().filter_map(|node| node.pid).collect();
     }
 
+    pub(super) const fn is_peer(&self) -> bool {
+        self.localnet.is_none()
+    }
+
     pub(super) fn is_this_build(&self) -> bool {
         self.localnet.as_ref().is_some_and(|localnet| localnet.binary.is_none())
     }

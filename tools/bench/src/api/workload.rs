@@ -1,13 +1,25 @@
 //! The accounts and the history that every target gets. What the cases ask for has the same size on every chain.
 
-use super::sender::{self, Sender, WALLET_LAMPORTS};
+use super::{
+    sender::{self, Sender, WALLET_LAMPORTS},
+    target::Target,
+};
 use anyhow::Context as _;
+use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use solana_instruction::Instruction;
 use solana_sdk_ids::system_program;
 use solana_system_interface::instruction::{create_account_with_seed, transfer};
-use spl_token_2022_interface::instruction::{approve, initialize_account3, initialize_mint2, mint_to};
-use std::time::{Duration, Instant};
+use spl_token_2022_interface::{
+    extension::StateWithExtensionsMut,
+    instruction::{approve, initialize_account3, initialize_mint2, mint_to},
+    state::{Account, AccountState},
+};
+use std::{
+    ops::Range,
+    time::{Duration, Instant},
+};
+use sundog_cheats::to_hex;
 use sundog_client::{Client, Preflight};
 use sundog_runtime::genesis::minimum_lamports;
 use sundog_types::{LAMPORTS_PER_SOL, Pubkey, Signature, payments::budget};
@@ -56,7 +68,8 @@ pub(super) struct Workload {
 }
 
 impl Workload {
-    pub(super) fn create(client: &Client, accounts: u64, transfers: u64) -> anyhow::Result<Self> {
+    pub(super) fn create(target: &Target, accounts: u64, transfers: u64) -> anyhow::Result<Self> {
+        let client = &target.client;
         let transfers = transfers.max(TRANSFERS_MIN);
         let lamports = (accounts + transfers) * minimum_lamports(TOKEN_ACCOUNT_BYTES) + 500 * LAMPORTS_PER_SOL;
         let sender = Sender::fund(client, lamports).context("its faucet does not pay")?;
@@ -75,7 +88,12 @@ impl Workload {
         };
 
         workload.create_fixed_accounts(client)?;
-        workload.create_growing_accounts(client)?;
+        let mut written = 0;
+        if target.is_peer() && client.call("surfnet_getSurfnetInfo", &json!([])).is_ok() {
+            written = accounts / 4 - CREATIONS_AT_ONCE as u64;
+            workload.write_growing_accounts(client, written)?;
+        }
+        workload.create_growing_accounts(client, written)?;
         workload.create_history(client, transfers)?;
         Ok(workload)
     }
@@ -128,7 +146,31 @@ impl Workload {
         Ok(())
     }
 
-    fn create_growing_accounts(&mut self, client: &Client) -> anyhow::Result<()> {
+    /// Writes some wallets, and three token accounts for each, with a cheatcode. Surfpool profiles every instruction
+    /// of a transaction, so it would take many minutes to create them.
+    fn write_growing_accounts(&self, client: &Client, wallets: u64) -> anyhow::Result<()> {
+        let write = |address: Pubkey, fields| client.call("surfnet_setAccount", &json!([address.to_string(), fields]));
+        for number in 0..wallets {
+            write(self.address("wallet", number), json!({"lamports": WALLET_LAMPORTS}))?;
+        }
+
+        for number in 0..3 * wallets {
+            let mut data = [0; TOKEN_ACCOUNT_BYTES];
+            let mut account = StateWithExtensionsMut::<Account>::unpack_uninitialized(&mut data)?;
+            account.base.mint = self.common_mint;
+            account.base.owner = self.address("wallet", number);
+            account.base.state = AccountState::Initialized;
+            account.pack_base();
+
+            let lamports = minimum_lamports(data.len());
+            let fields = json!({"lamports": lamports, "owner": TOKEN.to_string(), "data": to_hex(&data)});
+            write(self.token_account(number), fields)?;
+        }
+        Ok(())
+    }
+
+    /// Creates the accounts that follow those of `written` wallets.
+    fn create_growing_accounts(&mut self, client: &Client, written: u64) -> anyhow::Result<()> {
         let payer = self.payer();
         let mint = self.common_mint;
         let token_account = |number: u64| {
@@ -138,31 +180,33 @@ impl Workload {
             let initialize = initialize_account3(&TOKEN, &address, &mint, &owner).expect("it is a token program");
             vec![create(&payer, &seed, TOKEN_ACCOUNT_BYTES, &TOKEN), initialize]
         };
-        let last = self.land_numbered(client, self.accounts / 4 * 3, CREATIONS_AT_ONCE, &token_account)?;
+        let wallets = self.accounts / 4;
+        let last = self.land_numbered(client, 3 * written..3 * wallets, CREATIONS_AT_ONCE, &token_account)?;
         self.busy_slot = slot_of(client, &last)?;
 
         let wallet = |number: u64| vec![transfer(&payer, &derived(&payer, "wallet", number), WALLET_LAMPORTS)];
-        self.land_numbered(client, self.accounts / 4, TRANSFERS_AT_ONCE, &wallet)?;
+        self.land_numbered(client, written..wallets, TRANSFERS_AT_ONCE, &wallet)?;
 
         let balance = |number: u64| {
             let address = seeded(&payer, &number.to_string(), &TOKEN);
             vec![mint_to(&TOKEN, &mint, &address, &payer, &[], number + 1).expect("it is a token program")]
         };
-        self.land_numbered(client, HOLDERS, CREATIONS_AT_ONCE, &balance)?;
+        self.land_numbered(client, 0..HOLDERS, CREATIONS_AT_ONCE, &balance)?;
         Ok(())
     }
 
-    /// Lands the instructions for each number below `count`, and returns the last signature.
+    /// Lands the instructions for each number, and returns the last signature.
     fn land_numbered(
         &mut self,
         client: &Client,
-        count: u64,
+        numbers: Range<u64>,
         at_once: usize,
         instructions: &dyn Fn(u64) -> Vec<Instruction>,
     ) -> anyhow::Result<String> {
         let [limit, _] = budget(COMPUTE_UNITS, 0);
-        let mut transactions = (0..count).step_by(at_once).map(|first| {
-            let numbers = first..count.min(first + at_once as u64);
+        let end = numbers.end;
+        let mut transactions = numbers.step_by(at_once).map(|first| {
+            let numbers = first..end.min(first + at_once as u64);
             [limit.clone()]
                 .into_iter()
                 .chain(numbers.flat_map(instructions))

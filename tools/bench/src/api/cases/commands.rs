@@ -32,8 +32,8 @@ pub(super) fn cases() -> Vec<Case> {
             let cost = export_snapshot(session)?;
             Ok(per_account(session, cost))
         }),
-        Case::new("localnet --snapshot", PER_ACCOUNT, start_from_snapshot),
-        Case::new("localnet --account-dir", "per 1,000 files", start_from_files),
+        Case::new("localnet from a snapshot", PER_ACCOUNT, start_from_snapshot),
+        Case::new("localnet from account files", "per 1,000 files", start_from_files),
         Case::new("export to Parquet", PER_TRANSACTION, |session, _| {
             export(session, "parquet")
         }),

@@ -441,8 +441,9 @@ fn a_scenario_without_stakes_fits_a_small_cluster_and_the_remedy_for_a_refused_c
     );
 
     let cheat = format!("localnet set-account {} --lamports 1000000", Keypair::new().pubkey());
-    assert!(cluster.refusal(&cheat).contains("restart one with --faucet"));
+    assert!(cluster.refusal(&cheat).contains("validator --faucet FILE"));
     drop(cluster.nodes.pop());
+    fs::remove_file(cluster.hosts.file("1/addresses.json")).unwrap();
     let node = cluster.start_node(1, "--faucet ../faucet.json");
     let gossip = node.bound().gossip.to_string();
     cluster.nodes.push(node);

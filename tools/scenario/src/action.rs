@@ -1,11 +1,12 @@
 //! What a step does: something to the cluster, or something that an app would.
 
 use crate::{Cheating, CommandStep, Operation};
-use std::{fmt, str::FromStr};
-use sundog_faults::{Order, Refusal, in_words, notation};
+use clap::{Command, Subcommand};
+use std::{collections::BTreeSet, fmt, str::FromStr};
+use sundog_faults::{Order, Refusal, in_words, notation, refuse};
 
 /// The `do` of a step.
-#[derive(Clone, Debug, PartialEq, clap::Subcommand)]
+#[derive(Clone, Debug, PartialEq, Subcommand)]
 pub enum Action {
     /// A fault command of `sundog localnet`.
     #[command(flatten)]
@@ -61,21 +62,39 @@ impl FromStr for Action {
     fn from_str(line: &str) -> Result<Self, Refusal> {
         // Addresses and names are case-sensitive.
         let exact = line.trim().trim_start_matches("sundog localnet");
-        if let Some(operation) = Operation::read(exact) {
+        let (command, arguments) = exact
+            .trim()
+            .split_once(char::is_whitespace)
+            .unwrap_or((exact.trim(), ""));
+        let command = command.to_lowercase();
+        let exact = format!("{command} {arguments}");
+
+        if let Some(operation) = Operation::read(&exact) {
             return operation.map(Self::Operation);
         }
         if CommandStep::is_meant_by(line) {
             return Ok(Self::Command(line.parse()?));
         }
-        if exact
-            .split_whitespace()
-            .next()
-            .is_some_and(<Cheating as clap::Subcommand>::has_subcommand)
-        {
-            return Order::read(exact);
+        if Cheating::has_subcommand(&command) {
+            return Order::read(&exact);
         }
-        Order::read(line.to_lowercase().trim().trim_start_matches("sundog localnet"))
+        if !Self::has_subcommand(&command) {
+            refuse!(
+                "`{}` does not start with a command; the commands are {}",
+                line.trim(),
+                command_names()
+            );
+        }
+        Order::read(&exact.to_lowercase())
     }
+}
+
+/// The first words of all kinds of step, in alphabetical order.
+fn command_names() -> String {
+    let grammars = [Action::augment_subcommands, Operation::augment_subcommands].map(|add| add(Command::new("")));
+    let commands = grammars.iter().flat_map(Command::get_subcommands);
+    let names: BTreeSet<&str> = commands.map(Command::get_name).chain(["run"]).collect();
+    Vec::from_iter(names).join(", ")
 }
 
 impl fmt::Display for Action {

@@ -2,16 +2,27 @@
 
 use super::supplies::Files;
 use anyhow::{Context as _, ensure};
+use solana_signer::Signer as _;
 use std::{
     os::unix::process::CommandExt as _,
+    path::Path,
     process::{Command, Stdio},
 };
-use sundog_console::Layout;
-use sundog_scenario::Operation;
+use sundog_console::{Layout, cluster::Cluster};
+use sundog_scenario::{Identity, Operation, Reference};
 use sundog_terminal::invocation::quoted;
 
 /// Runs the command on the cluster in `layout`, and returns the lines that it printed.
 pub(super) fn run(operation: &Operation, layout: &Layout, files: &Files) -> anyhow::Result<Vec<String>> {
+    if let Operation::SetIdentity {
+        node,
+        identity: identity @ Identity::Of(_),
+        ..
+    } = operation
+    {
+        check_is_free(&files.path_of(Reference::Identity(*identity), layout)?, *node, layout)?;
+    }
+
     let arguments = operation.arguments(|reference| {
         let path = files.path_of(reference, layout)?;
         let text = path.to_str().map(str::to_owned);
@@ -27,4 +38,16 @@ pub(super) fn run(operation: &Operation, layout: &Layout, files: &Files) -> anyh
         [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).replace(&directory, ""));
     ensure!(output.status.success(), "{}", told.trim().trim_start_matches("error: "));
     Ok(told.lines().chain(said.lines()).map(str::to_owned).collect())
+}
+
+/// Refuses an identity that another running node has. The command would too, but its remedy needs a keypair file.
+fn check_is_free(keypair: &Path, node: usize, layout: &Layout) -> anyhow::Result<()> {
+    let identity = sundog_storage::files::read_keypair(keypair)?.pubkey().to_string();
+    for (holder, listed) in Cluster::read(&layout.cluster())?.nodes.iter().enumerate() {
+        ensure!(
+            holder == node || listed.identity != identity || !listed.is_running(),
+            "node-{holder} is running with that identity; add a `set-identity {holder} unstaked` step before this one"
+        );
+    }
+    Ok(())
 }

@@ -50,10 +50,16 @@ impl Files {
         let path = match reference {
             Reference::Binary(name) => {
                 let binary = self.supplies.binaries.get(name);
-                binary.with_context(|| format!("pass --binary {name}=FILE"))?.clone()
+                binary
+                    .with_context(|| format!("the scenario was given no build `{name}`"))?
+                    .clone()
             }
             Reference::Output(name) => {
-                let directory = self.supplies.output.as_ref().context("pass --report DIR")?;
+                let directory = self
+                    .supplies
+                    .output
+                    .as_ref()
+                    .context("the scenario was given no directory for its files")?;
                 files::make_directory(directory)?;
                 directory.join(name)
             }

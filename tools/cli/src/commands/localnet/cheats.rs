@@ -56,7 +56,10 @@ pub(super) fn request<T: DeserializeOwned>(layout: &Layout, method: &str, params
             result => return Ok(result?),
         }
     }
-    bail!("a node signs each cheat with the faucet's key, and no running node has it; restart one with --faucet FILE")
+    bail!(
+        "a node signs each cheat with the faucet's key, and no running node has it; restart one with \
+         `sundog validator --faucet FILE`"
+    )
 }
 
 /// Applies a cheat, and says so once it has had its effect.

@@ -5,7 +5,11 @@ import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, extname, join } from 'node:path';
-import { test } from 'node:test';
+import { beforeEach, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+
+// The tests block the event loop, which would hold back all their results until the end, and look like a hang.
+beforeEach(() => setImmediate());
 
 function shell(line, cwd = join(import.meta.dirname, 'project')) {
   const NODE_PATH = join(import.meta.dirname, '../web3js/node_modules');

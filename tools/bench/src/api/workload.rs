@@ -163,7 +163,7 @@ impl Workload {
             account.pack_base();
 
             let lamports = minimum_lamports(data.len());
-            let fields = json!({"lamports": lamports, "owner": TOKEN.to_string(), "data": to_hex(&data)});
+            let fields = json!({"lamports": lamports, "owner": TOKEN.to_string(), "data": to_hex(data)});
             write(self.token_account(number), fields)?;
         }
         Ok(())

@@ -94,21 +94,30 @@ impl Localnet {
     }
 
     fn launch_all(&mut self, nodes: &[usize], boot: Boot) -> anyhow::Result<()> {
-        for &node in nodes {
-            self.damage.remember_tower(&self.registry, node)?;
-            let rules = self.faults.rules(&self.registry, node);
-            let process = self.launcher.launch(&mut self.registry, node, boot, rules)?;
-            self.processes.insert(&mut self.registry, node, process);
+        let (agave_nodes, sundog_nodes): (Vec<usize>, Vec<usize>) =
+            nodes.iter().partition(|node| self.registry.is_agave(**node));
+        for &node in &sundog_nodes {
+            self.launch(node, boot)?;
         }
         if self.registry.plan.untried {
             power_cut::flush_new(&self.registry)?;
         }
-
-        for &node in nodes {
-            if !self.registry.is_agave(node) {
-                self.wait_for_addresses(node)?;
-            }
+        for &node in &sundog_nodes {
+            self.wait_for_addresses(node)?;
         }
+
+        // Agave exits if its entrypoint does not listen yet.
+        for node in agave_nodes {
+            self.launch(node, boot)?;
+        }
+        Ok(())
+    }
+
+    fn launch(&mut self, node: usize, boot: Boot) -> anyhow::Result<()> {
+        self.damage.remember_tower(&self.registry, node)?;
+        let rules = self.faults.rules(&self.registry, node);
+        let process = self.launcher.launch(&mut self.registry, node, boot, rules)?;
+        self.processes.insert(&mut self.registry, node, process);
         Ok(())
     }
 

@@ -142,7 +142,9 @@ fn fatal_error(line: &str) -> Option<String> {
         let is_fatal = event["level"] == "ERROR" && event["target"] == "sundog";
         return event["message"].as_str().filter(|_| is_fatal).map(str::to_owned);
     }
+    let from_agave = line.split_once(" ERROR agave_validator] ").map(|(_, error)| error);
     line.strip_prefix("error: ")
+        .or(from_agave)
         .or(line.contains(" panicked at ").then_some(line))
         .map(str::to_owned)
 }
@@ -178,5 +180,14 @@ mod tests {
         let log = r#"{"level":"ERROR","message":"no space","target":"sundog"}
             {"level":"ERROR","message":"a write failed","target":"sundog_storage"}"#;
         assert_eq!(why(log, "exit status: 1"), "no space (exit status: 1)");
+    }
+
+    #[test]
+    fn agaves_last_error_is_a_cause() {
+        let log = "[2027-01-08T13:33:54Z ERROR agave_validator] Failed to start validator: no address\n";
+        assert_eq!(
+            why(log, "exit status: 1"),
+            "Failed to start validator: no address (exit status: 1)"
+        );
     }
 }

@@ -29,7 +29,8 @@ const REPLIES: &str = "
     PohEntry=PohEntry PohBlock=PohBlock+PohSlot Forwards=Forwards Forwarding=GulfStreamReport+Totals Excerpt=Source
     Writer=Writer StackFrame=StackFrame+Frame Profile=Profile+FunctionCost+StackCost
     Divergence=Divergence+Run+Place+AccountChange DebugReport=Report+Program+Failure+Place
-    GateMoment=Moment FeatureGate=Gate+SlotTimeChange FeatureReport=FeatureReport";
+    GateMoment=Moment FeatureGate=Gate+SlotTimeChange FeatureReport=FeatureReport
+    SenderReport=SenderReport+SenderRow+Latency+LossRow";
 /// The script's own state, and JSON that has no struct.
 const OTHERS: &str = "Member Result ClusterEvent NotedBlock Context View Flame Decoded IdlOutline";
 

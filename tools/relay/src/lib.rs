@@ -21,6 +21,7 @@
 //! # What this crate does not know
 //! Which faults a link should have, and how nodes are started.
 
+mod ports;
 mod route;
 mod rpc;
 mod tcp;
@@ -30,17 +31,13 @@ mod udp;
 
 pub use route::{NodeAddresses, NodePlan};
 
-use route::Route;
+use route::Routes;
 use std::{
     io,
     net::{IpAddr, Ipv4Addr},
-    sync::{Arc, Mutex},
 };
 use sundog_types::lock;
 use tokio::runtime::Runtime;
-
-/// A client's routes, by node number.
-type Routes = Arc<Mutex<Vec<Arc<Route>>>>;
 
 /// The ports through which one client reaches every node. Dropping it closes them.
 pub struct Relay {
@@ -84,7 +81,7 @@ impl Relay {
         let _context = self.runtime.enter();
         let mut routes = lock(&self.routes);
         while routes.len() < nodes.len() {
-            routes.push(Route::open(&self.routes, self.source_ip)?);
+            routes.push(ports::open(&self.routes, self.source_ip)?);
         }
 
         let mut addresses = Vec::new();

@@ -1,18 +1,15 @@
 //! The ports that stand for one node, and the links between them and that node.
 
-use crate::{Routes, rpc, tcp, udp};
 use std::{
-    io,
-    net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
+    net::SocketAddr,
     sync::{Arc, Mutex},
 };
 use sundog_faults::LinkFaults;
 use sundog_net::faults::ClientLink;
 use sundog_types::lock;
 
-const ANY_PORT: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
-/// How many free ports are tried, in search of one whose successor is free too.
-const PAIR_ATTEMPTS_MAX: usize = 64;
+/// A client's routes, by node number.
+pub(crate) type Routes = Arc<Mutex<Vec<Arc<Route>>>>;
 
 /// Where a node serves its clients. `None` if it has no such port, or that is not known yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,37 +54,15 @@ pub(crate) struct Route {
 }
 
 impl Route {
-    /// Binds the ports, and serves them on the current runtime.
-    pub(crate) fn open(routes: &Routes, source_ip: IpAddr) -> io::Result<Arc<Self>> {
-        let [rpc, websocket] = bind_pair()?;
-        let grpc = TcpListener::bind(ANY_PORT)?;
-        let tpu_quic = UdpSocket::bind(ANY_PORT)?;
-        let tpu_forwards_quic = UdpSocket::bind(ANY_PORT)?;
-        let tpu_udp = UdpSocket::bind(ANY_PORT)?;
-
-        let route = Arc::new(Self {
+    /// A route with these ports for the client, in the order of [`Service`]. It leads nowhere yet.
+    pub(crate) fn new(ports: [SocketAddr; SERVICES]) -> Self {
+        Self {
             identity: Mutex::default(),
             to_node: ClientLink::start(),
             from_node: ClientLink::start(),
-            ports: [
-                rpc.local_addr()?,
-                websocket.local_addr()?,
-                grpc.local_addr()?,
-                tpu_quic.local_addr()?,
-                tpu_forwards_quic.local_addr()?,
-                tpu_udp.local_addr()?,
-            ],
+            ports,
             targets: Mutex::default(),
-        });
-
-        let rewriter = rpc::Rewriter::new(Arc::clone(routes), Arc::clone(&route));
-        tcp::serve(rpc, &route, tcp::Upstream::Rewriter(Arc::new(rewriter)))?;
-        tcp::serve(websocket, &route, tcp::Upstream::Node(Service::Websocket))?;
-        tcp::serve(grpc, &route, tcp::Upstream::Node(Service::Grpc))?;
-        udp::serve(tpu_quic, &route, Service::TpuQuic, source_ip)?;
-        udp::serve(tpu_forwards_quic, &route, Service::TpuForwardsQuic, source_ip)?;
-        udp::serve(tpu_udp, &route, Service::TpuUdp, source_ip)?;
-        Ok(route)
+        }
     }
 
     pub(crate) fn follow(&self, node: &NodePlan) {
@@ -135,20 +110,4 @@ impl Route {
     pub(crate) fn set_target(&self, service: Service, target: SocketAddr) {
         lock(&self.targets)[service as usize] = Some(target);
     }
-}
-
-/// Two consecutive ports, because clients look for the WebSocket one above JSON-RPC.
-fn bind_pair() -> io::Result<[TcpListener; 2]> {
-    for _ in 0..PAIR_ATTEMPTS_MAX {
-        let first = TcpListener::bind(ANY_PORT)?;
-        if let Some(next) = first.local_addr()?.port().checked_add(1)
-            && let Ok(second) = TcpListener::bind((Ipv4Addr::LOCALHOST, next))
-        {
-            return Ok([first, second]);
-        }
-    }
-    Err(io::Error::new(
-        io::ErrorKind::AddrInUse,
-        "no two consecutive ports are free",
-    ))
 }

@@ -1,9 +1,6 @@
 //! Passes JSON-RPC on to a node, and makes `getClusterNodes` list the client's routes in place of the nodes' addresses.
 
-use crate::{
-    Routes,
-    route::{Route, Service},
-};
+use crate::route::{Route, Routes, Service};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Either, Full, Limited};
 use hyper::{Request, Response, body::Incoming, header, server::conn::http1, service::service_fn};

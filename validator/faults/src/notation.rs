@@ -4,6 +4,9 @@ use crate::{Refusal, refuse};
 use std::{fmt, str::FromStr, time::Duration};
 use sundog_types::Pubkey;
 
+/// The name by which `link` knows the receivers of the shred feed.
+pub const FEED: &str = "feed";
+
 const CLIENT_NAME_MAX: usize = 32;
 
 /// A node: `2`, or `node-2` as `status` prints it.
@@ -38,7 +41,7 @@ pub fn client(text: &str) -> Result<String, String> {
             "a name starts with a letter, and has up to {CLIENT_NAME_MAX} letters, digits, `-` and `_`"
         ));
     }
-    if name.starts_with("node") || name == "all" || name == crate::FEED {
+    if name.starts_with("node") || name == "all" || name == FEED {
         return Err(format!(
             "`link` would not take `{name}` for a client; choose another name"
         ));

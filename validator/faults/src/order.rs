@@ -1,6 +1,6 @@
 //! Reads a verb and its time, from the command line or from a line of a file.
 
-use crate::{Act, Fault, FaultCommand, Refusal, Region, Span, link::LinkArgs, notation};
+use crate::{Act, Fault, FaultCommand, Refusal, Region, Span, link_args::LinkArgs, notation};
 use clap::{Arg, ArgMatches, Command, Error, FromArgMatches, Subcommand, error::ErrorKind};
 use std::{fmt, str::FromStr};
 

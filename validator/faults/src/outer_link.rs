@@ -1,11 +1,8 @@
 //! Faults of the links that leave the cluster: those of a client, and those of the shred feed.
 
-use crate::{End, LinkFaults, Refusal, refuse};
+use crate::{End, FEED, LinkFaults, Refusal, refuse};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-
-/// The name by which `link` knows the receivers of the shred feed.
-pub const FEED: &str = "feed";
 
 /// Which way the packets of an outer link go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

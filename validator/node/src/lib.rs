@@ -98,6 +98,7 @@ pub use replay::{bank_forks::BankForks, progress::Frozen};
 pub use restart::{RestartOrder, agree, blocks_above, prepare_rollback};
 pub use saboteur::Saboteur;
 pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};
+pub use sundog_gulfstream::TpuRules;
 pub use survey::{discard_unrooted, survey};
 pub use timing::Timing;
 pub use view::{Counters, Sample, View};

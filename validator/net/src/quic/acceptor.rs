@@ -2,9 +2,10 @@
 
 use super::{
     CloseReason, Dialer, Port, Protocol,
-    connection_table::{Admitted, ConnectionTable, EntryId, Evicted, IdentityPolicy, PeerKey, PeerType, SharedBucket},
+    connection_table::{Admitted, ConnectionTable, EntryId, Evicted, IdentityPolicy, PeerType, SharedBucket},
     datagram_receiver,
     inbound::Inbound,
+    peer_key::PeerKey,
     quota::Quotas,
     stream_receiver::{self, Pacing},
     throttle::Throttle,

@@ -4,14 +4,14 @@
 //! known, and [`ConnectionTable::admit`] after it. At a limit, the table evicts the eligible connection that has been
 //! idle longest, and refuses the new one if there is none. It does no I/O: the acceptor closes what it evicts.
 
-use super::QuicLimits;
+use super::{QuicLimits, peer_key::PeerKey};
 use crate::traffic::Refused;
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
-    net::{IpAddr, SocketAddr},
+    net::IpAddr,
     sync::{Arc, Mutex},
 };
-use sundog_types::{Pubkey, rate::Bucket};
+use sundog_types::rate::Bucket;
 
 /// The incoming connections and handshakes of a port. `C` is quinn's connection, except in tests.
 pub(super) struct ConnectionTable<C> {
@@ -33,14 +33,6 @@ pub(super) struct ConnectionTable<C> {
 /// Identifies a connection from its first packet to its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct EntryId(u64);
-
-/// What the limits count as one peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) enum PeerKey {
-    Identity(Pubkey),
-    /// Under Agave's rules, an unstaked sender is known by its address, because identities cost nothing.
-    Host(SocketAddr),
-}
 
 /// What happens when an identity that is at its limit opens another connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -318,7 +310,7 @@ mod tests {
     }
 
     fn identity(number: u8) -> PeerKey {
-        PeerKey::Identity(Pubkey::from([number; 32]))
+        PeerKey::Identity([number; 32].into())
     }
 
     fn address(number: u8) -> IpAddr {

@@ -2,7 +2,8 @@
 
 use super::{
     Port,
-    connection_table::{Activity, ConnectionTable, EntryId, PeerKey},
+    connection_table::{Activity, ConnectionTable, EntryId},
+    peer_key::PeerKey,
 };
 use crate::inbox::{Inbox, PeerStake, PeerStakeOf};
 use quinn::Connection;

@@ -34,6 +34,7 @@ mod dialer;
 mod inbound;
 mod limits;
 mod mtu;
+mod peer_key;
 mod port;
 mod quota;
 mod stateless_reset;

@@ -1,6 +1,6 @@
 //! The endpoint that a dialer and an acceptor share.
 
-use super::{CloseReason, Protocol, QuicError, QuicLimits, connection_table::PeerKey, transport};
+use super::{CloseReason, Protocol, QuicError, QuicLimits, peer_key::PeerKey, transport};
 use crate::{
     faults::QuicSocket,
     registry::{Lease, PeerRegistry},

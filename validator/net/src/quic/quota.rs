@@ -4,7 +4,7 @@
 //! A sender's *quota* is the number of streams that are read from it in one *window* of 100 ms. A sender over its quota
 //! waits for the next window, and loses nothing.
 
-use super::connection_table::PeerKey;
+use super::peer_key::PeerKey;
 use crate::inbox::PeerStake;
 use std::{collections::HashMap, time::Duration};
 use sundog_types::{

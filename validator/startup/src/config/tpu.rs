@@ -1,8 +1,8 @@
 //! Turns settings into the rules, limits and stakes of a validator's TPU (protocol/gulfstream.md#agaves-rules).
 
 use super::{Settings, TpuMode};
-use sundog_gulfstream::TpuRules;
 use sundog_net::quic::{QuicLimits, TpuCapacity};
+use sundog_node::TpuRules;
 use sundog_storage::stake_overrides::{self, StakeOverrides};
 
 /// Agave's default for the forwards port: as many as the TPU has for staked and unstaked senders together.

@@ -107,6 +107,7 @@ async def seconds_to_send(address, identity, count):
 
         async def all_read():
             assert connection.is_open
+            connection.keep_alive()
             return connection._quic._remote_max_streams_uni >= count
 
         await until(all_read)

@@ -1,8 +1,9 @@
-//! Yellowstone gRPC: its calls, and a replay of the same blocks under each kind of filter.
+//! Yellowstone gRPC: its calls, a replay of the same blocks under each kind of filter, and deshredded transfers.
 
 use super::{Case, Session};
 use crate::api::{
     meter::Cost,
+    sender,
     target::{NotServed, TIMEOUT},
     workload::{TOKEN, Workload, slot_of},
 };
@@ -14,9 +15,9 @@ use yellowstone_grpc_proto::{
     geyser::{
         self as proto, CommitmentLevel, SubscribeRequest, geyser_client::GeyserClient,
         subscribe_request_filter_accounts_filter::Filter, subscribe_request_filter_accounts_filter_memcmp::Data,
-        subscribe_update::UpdateOneof,
+        subscribe_update::UpdateOneof, subscribe_update_deshred::UpdateOneof as Deshred,
     },
-    tonic::{Status, transport::Channel},
+    tonic::{Status, Streaming, transport::Channel},
 };
 
 /// The filters that match nothing.
@@ -30,7 +31,8 @@ type Geyser = GeyserClient<Channel>;
 type Unary = fn(&mut Geyser) -> LocalBoxFuture<'_, Result<bool, Status>>;
 
 pub(super) fn cases() -> Vec<Case> {
-    [calls(), replays()].into_iter().flatten().collect()
+    let deshred = Case::new("gRPC SubscribeDeshred", "a transfer", |session, _| deshredded(session));
+    [calls(), replays(), vec![deshred]].into_iter().flatten().collect()
 }
 
 fn calls() -> Vec<Case> {
@@ -219,4 +221,48 @@ fn replay(
         runtime.block_on(async { tokio::time::timeout(TIMEOUT, read).await? })
     })?;
     Ok(cost.per(1_000, session.workload.accounts as usize / 4))
+}
+
+/// The cost of a transfer that a stream reports from its shreds.
+fn deshredded(session: &mut Session) -> anyhow::Result<Cost> {
+    let (runtime, mut geyser) = connect(session)?;
+    let to = session.workload.address("deshredded", 0);
+    let filter = proto::SubscribeRequestFilterDeshredTransactions {
+        account_include: vec![to.to_string()],
+        ..Default::default()
+    };
+    let subscribe = proto::SubscribeDeshredRequest {
+        deshred_transactions: HashMap::from([("mine".to_owned(), filter)]),
+        ..Default::default()
+    };
+    let ping = proto::SubscribeDeshredRequest {
+        ping: Some(proto::SubscribeRequestPing { id: 1 }),
+        ..Default::default()
+    };
+
+    // The pong shows that the filter is in force.
+    let requests = stream::iter([subscribe, ping]);
+    let mut updates = runtime.block_on(geyser.subscribe_deshred(requests))?.into_inner();
+    runtime.block_on(wait_for(&mut updates, |update| matches!(update, Deshred::Pong(_))))?;
+
+    session.repeat_with(&mut |client, chain, _| {
+        sender::land(client, &chain.sender.transfer(client, &to)?)?;
+        let is_transfer = |update: &Deshred| matches!(update, Deshred::DeshredTransaction(_));
+        runtime.block_on(wait_for(&mut updates, is_transfer))
+    })
+}
+
+async fn wait_for(
+    updates: &mut Streaming<proto::SubscribeUpdateDeshred>,
+    is_wanted: fn(&Deshred) -> bool,
+) -> anyhow::Result<()> {
+    let read = async {
+        loop {
+            let update = updates.message().await?.context("the stream ended")?;
+            if update.update_oneof.as_ref().is_some_and(is_wanted) {
+                return Ok(());
+            }
+        }
+    };
+    tokio::time::timeout(TIMEOUT, read).await?
 }

@@ -78,11 +78,11 @@ const OTHERS: &[(&str, &str)] = &[
     ("ledger ", "accounts block list renew repair verify"),
     (
         "localnet ",
-        "add dashboard kill logs lose pause power-cut restart restore resume save set-identity start stop",
+        "add client dashboard kill logs lose pause power-cut restart restore resume save set-identity start stop",
     ),
     (
         "localnet ",
-        "corrupt diverge downgrade equivocate flood foreign forge full-disk hang-up heal lag link partition",
+        "congest corrupt diverge downgrade equivocate flood foreign forge full-disk hang-up heal lag link partition",
     ),
     ("localnet ", "pace skew skip slow-cpu slow-disk spoil truncate withhold"),
 ];

@@ -202,7 +202,7 @@ fn the_replay_of_a_simulated_run_explains_each_transaction_that_it_lists() {
         .collect();
     assert_eq!(listed.len(), 2);
     for signature in listed {
-        let trace = recording["answers"][format!("transaction/{signature}")]
+        let trace = recording["answers"][format!("trace/{signature}")]
             .as_str()
             .expect("a trace");
         for part in ["received it over RPC", "executed it in slot", r#""fate":"confirmed""#] {

@@ -4,16 +4,30 @@ use super::{
     Bank,
     cost_tracker::{CostTracker, Shortfall},
 };
-use crate::svm::{self, Cost, FastTransfer, cost};
+use crate::svm::{self, Cost, FastTransfer, TransactionView, cost};
 use solana_transaction::versioned::VersionedTransaction;
-use std::borrow::Cow;
 use sundog_types::Pubkey;
 
 /// The most that a transaction can cost, and the accounts that it counts against.
-#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Reservation<'a> {
-    cost: Cost,
-    written: Cow<'a, [Pubkey]>,
+    pub(super) cost: Cost,
+    written: Written<'a>,
+}
+
+enum Written<'a> {
+    Keys(&'a [Pubkey]),
+    /// Listing its keys would cost an allocation for every transaction.
+    InView(TransactionView<'a>),
+}
+
+impl Reservation<'_> {
+    pub(super) fn written(&self) -> impl Iterator<Item = &Pubkey> + Clone {
+        let (keys, view) = match &self.written {
+            Written::Keys(keys) => (*keys, None),
+            Written::InView(view) => (&[][..], Some(view)),
+        };
+        keys.iter().chain(view.into_iter().flat_map(|view| view.written()))
+    }
 }
 
 impl Bank {
@@ -25,7 +39,7 @@ impl Bank {
             let mut fits = Vec::with_capacity(transactions.len());
             for transaction in transactions {
                 fits.push(match self.reservation(transaction) {
-                    Some(Reservation { cost, written }) => tracker.add(&cost, limits, written.iter()).is_ok(),
+                    Some(reservation) => tracker.add(&reservation.cost, limits, reservation.written()).is_ok(),
                     None => true,
                 });
             }
@@ -44,8 +58,8 @@ impl Bank {
     pub fn shortfalls(&self, transactions: &[&VersionedTransaction]) -> Vec<Option<Shortfall>> {
         let mut tracker = self.cost_tracker.clone();
         let shortfall = |transaction: &&VersionedTransaction| {
-            let Reservation { cost, written } = self.reservation(transaction)?;
-            tracker.shortfall(cost.units(), &self.state.limits, written.iter())
+            let reservation = self.reservation(transaction)?;
+            tracker.shortfall(reservation.cost.units(), &self.state.limits, reservation.written())
         };
         transactions.iter().map(shortfall).collect()
     }
@@ -62,7 +76,7 @@ impl Bank {
             && let Some(cost) = cost::of_votes(&self.state.features)
         {
             // The accounts that it writes are among these. Nobody writes the others.
-            let written = Cow::Borrowed(keys);
+            let written = Written::Keys(keys);
             return Some(Reservation { cost, written });
         }
 
@@ -71,16 +85,16 @@ impl Bank {
         };
         Some(Reservation {
             cost: fast.cost_max(transaction),
-            written: Cow::Borrowed(&keys[..fast.written]),
+            written: Written::Keys(&keys[..fast.written]),
         })
     }
 
     /// `None` if the transaction cannot be prepared. It is then refused when it is executed, and costs nothing.
-    pub(super) fn general_reservation(&self, transaction: &VersionedTransaction) -> Option<Reservation<'static>> {
+    pub(super) fn general_reservation<'a>(&self, transaction: &'a VersionedTransaction) -> Option<Reservation<'a>> {
         let view = self.sanitize(transaction).ok()?;
         Some(Reservation {
             cost: cost::before(&view, &self.state.features),
-            written: view.written().copied().collect(),
+            written: Written::InView(view),
         })
     }
 }

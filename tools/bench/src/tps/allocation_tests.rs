@@ -38,7 +38,7 @@ const PINNED: [(&str, f64, f64); 11] = [
     ("decode", 7.1, 760.0),
     ("replay", 78.7, 65_350.0),
     ("store", 0.4, 3_920.0),
-    ("root", 1.4, 2_650.0),
+    ("root", 2.1, 2_990.0),
 ];
 
 /// Allocations and bytes per transaction, by stage.

@@ -398,11 +398,9 @@ fn a_leader_reserves_the_same_for_a_random_transfer_on_the_fast_path_as_on_the_g
         let mut on_fast_path = 0;
         for _ in 0..20_000 {
             let transaction = transaction(&mut dice, &[bank.last_blockhash()]);
-            assert_eq!(
-                bank.reservation(&transaction),
-                bank.general_reservation(&transaction),
-                "{transaction:?}"
-            );
+            let [fast, general] = [bank.reservation(&transaction), bank.general_reservation(&transaction)]
+                .map(|reserved| reserved.map(|reserved| (Vec::from_iter(reserved.written().copied()), reserved.cost)));
+            assert_eq!(fast, general, "{transaction:?}");
             on_fast_path += usize::from(crate::svm::FastTransfer::read(&transaction, &bank.state.features).is_some());
         }
         assert!(on_fast_path > 5_000, "{on_fast_path}");

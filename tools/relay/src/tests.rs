@@ -1,6 +1,6 @@
 //! A relay between sockets that stand for a client and for a node.
 
-use crate::{NodeAddresses, NodePlan, Relay, tcp::CONNECTIONS_MAX, udp::FLOWS_MAX};
+use crate::{NodeAddresses, NodePlan, Relay, tcp::CONNECTIONS_MAX};
 use serde_json::{Value, json};
 use std::{
     io::{BufRead as _, BufReader, Read as _, Write as _},
@@ -94,27 +94,6 @@ fn a_port_stays_the_same_when_its_node_moves() {
         ports.push(port);
     }
     assert_eq!(ports[0], ports[1]);
-}
-
-#[test]
-fn a_port_with_too_many_flows_closes_the_one_that_was_silent_for_longest() {
-    let node = udp();
-    let relay = Relay::start(1).unwrap();
-    let port = relay.update(&[plan(tpu_at(&node), delayed(0))]).unwrap()[0]
-        .tpu_quic
-        .unwrap();
-    let seen_as = |client: &UdpSocket| {
-        client.send_to(b"", port).unwrap();
-        receive(&node).1
-    };
-
-    let clients: Vec<UdpSocket> = (0..=FLOWS_MAX).map(|_| udp()).collect();
-    let sources: Vec<SocketAddr> = clients.iter().map(seen_as).collect();
-    assert_eq!(seen_as(&clients[1]), sources[1]);
-    assert_eq!(seen_as(&clients[FLOWS_MAX]), sources[FLOWS_MAX]);
-
-    // The first flow's socket is closed, unless the system has given its port to the newest.
-    assert!(sources[0] == sources[FLOWS_MAX] || UdpSocket::bind(sources[0]).is_ok());
 }
 
 #[test]

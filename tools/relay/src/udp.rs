@@ -14,7 +14,7 @@ use sundog_net::sockets::enlarge_buffers;
 use tokio::task::AbortHandle;
 
 /// The flows of one port. When it is full, the one that has been silent for longest is closed.
-pub(crate) const FLOWS_MAX: usize = 128;
+const FLOWS_MAX: usize = 128;
 /// More than the largest datagram that a TPU takes.
 const DATAGRAM_BYTES_MAX: usize = 2_048;
 
@@ -83,17 +83,26 @@ impl Port {
             };
 
             // Without a socket for a new flow, the datagram is lost, and QUIC sends it again.
-            if !self.flows.contains_key(&client) && self.open_flow(client).is_err() {
-                continue;
-            }
-            if let Some(flow) = self.flows.get_mut(&client) {
-                flow.last_used = number;
-                self.route.to_node.send(&flow.to_node, node, &buffer[..length]);
+            if let Ok(to_node) = self.use_flow(client, number) {
+                self.route.to_node.send(&to_node, node, &buffer[..length]);
             }
         }
     }
 
-    fn open_flow(&mut self, client: SocketAddr) -> io::Result<()> {
+    /// The socket that stands for a client, whose datagram has this number.
+    fn use_flow(&mut self, client: SocketAddr, number: u64) -> io::Result<Arc<UdpSocket>> {
+        let mut flow = match self.flows.remove(&client) {
+            Some(flow) => flow,
+            None => self.open_flow(client)?,
+        };
+        flow.last_used = number;
+
+        let to_node = Arc::clone(&flow.to_node);
+        self.flows.insert(client, flow);
+        Ok(to_node)
+    }
+
+    fn open_flow(&mut self, client: SocketAddr) -> io::Result<Flow> {
         if self.flows.len() >= FLOWS_MAX
             && let Some(oldest) = self
                 .flows
@@ -116,12 +125,46 @@ impl Port {
             }
         });
 
-        let flow = Flow {
+        Ok(Flow {
             to_node: writer,
             responses: responses.abort_handle(),
             last_used: 0,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::Ipv4Addr;
+
+    #[tokio::test]
+    async fn a_port_with_too_many_flows_closes_the_one_that_was_silent_for_longest() {
+        let client = |number: usize| SocketAddr::from((Ipv4Addr::LOCALHOST, number as u16));
+        let mut port = Port {
+            socket: Socket::new(UdpSocket::bind(client(0)).unwrap()).unwrap(),
+            route: Arc::new(Route::new([client(0); _])),
+            service: Service::TpuQuic,
+            source_ip: Ipv4Addr::LOCALHOST.into(),
+            flows: HashMap::new(),
         };
-        self.flows.insert(client, flow);
-        Ok(())
+
+        // The first client speaks again before the port overflows, which leaves the second as the longest silent.
+        let mut sockets = Vec::new();
+        for (number, sender) in (0..).zip((0..FLOWS_MAX).chain([0])) {
+            sockets.push(Arc::downgrade(&port.use_flow(client(sender), number).unwrap()));
+        }
+        let reader = port.flows[&client(1)].responses.clone();
+        port.use_flow(client(FLOWS_MAX), u64::MAX).unwrap();
+
+        assert!(sockets[0].ptr_eq(&sockets[FLOWS_MAX]));
+        let closed = (0..FLOWS_MAX).filter(|sender| sockets[*sender].upgrade().is_none());
+        assert_eq!((Vec::from_iter(closed), port.flows.len()), (vec![1], FLOWS_MAX));
+
+        // This runtime has one thread, and each turn polls at least one of its tasks.
+        for _ in 0..=FLOWS_MAX {
+            tokio::task::yield_now().await;
+        }
+        assert!(reader.is_finished());
     }
 }

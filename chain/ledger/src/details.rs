@@ -7,8 +7,8 @@ use crate::{
     index::put_tables,
     keys::{self, Detail, Family},
     large_data::{self, Digest, LARGE_BYTES},
-    put_transactions,
     results::put_results,
+    standalone::{put_rows, put_transactions},
     sweep::Sweep,
 };
 use bytes::Bytes;
@@ -156,7 +156,7 @@ fn decode_writes(row: &[u8]) -> Result<Vec<(AccountWrite, Option<Digest>)>, Read
 
 impl Ledger {
     /// The changes that store what came of executing a block, in place of any earlier version. The results refer to
-    /// the block's shreds, so commit those first; without them, this stores the transactions too, as [`put_block`] does.
+    /// the block's shreds, so commit those first; without them, this stores the transactions too.
     ///
     /// # Errors
     /// If the store fails.
@@ -173,20 +173,20 @@ impl Ledger {
                 batch.delete(Space::Slots, family.key(slot).to_vec());
             }
         }
-        if !transactions.is_empty() {
+        if transactions.len() > TRANSACTIONS_PER_BLOCK_MAX {
+            // A table cannot name their positions.
+            put_transactions(&mut batch, slot, transactions);
+        } else if !transactions.is_empty() {
             let spans = match BlockData::read(self, slot) {
-                Ok(data) => data
-                    .locate(block)
-                    .filter(|spans| spans.len() <= TRANSACTIONS_PER_BLOCK_MAX),
+                Ok(data) => data.locate(block),
                 Err(LedgerError::Corrupt { .. }) => None,
                 Err(error) => return Err(error),
             };
-            if let Some(spans) = spans {
-                put_results(&mut batch, slot, transactions, &spans);
-                put_tables(&mut batch, slot, transactions);
-            } else {
-                put_transactions(&mut batch, slot, transactions);
+            match spans {
+                Some(spans) => put_results(&mut batch, slot, transactions, &spans),
+                None => put_rows(&mut batch, slot, transactions),
             }
+            put_tables(&mut batch, slot, transactions);
         }
         self.put_writes(&mut batch, slot, &block.details)?;
         put_details(&mut batch, 0, slot, transactions.len(), &block.details);

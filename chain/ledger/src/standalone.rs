@@ -1,7 +1,8 @@
-//! Transactions that are stored together with their results, with a row in each index for every signature and address.
+//! Transactions that are stored together with their results, and not as references into shreds.
 //!
-//! Ledgers of format 4 have only these. A node now uses this layout only for a block whose shreds it does not hold.
-//! Format 3 has a row for each transaction in all three spaces, and the length of a key tells its format.
+//! A node uses this layout for a block whose shreds it does not hold yet, such as its own, and lists the block in the
+//! index tables. Without a table, each signature and address has an index row of its own. Ledgers of format 4 have only
+//! that kind. Format 3 has a row for each transaction in all three spaces, and the length of a key tells its format.
 
 use crate::{
     LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX,
@@ -19,8 +20,14 @@ const ROW_TRANSACTIONS: usize = 8;
 /// The most blocks in which a signature is looked up. Every fork may hold it, but there are few forks.
 const FORKS_PER_SIGNATURE_MAX: usize = 64;
 
-/// Stores all executed transactions of a block, so that they can be read without its shreds.
+/// Stores all executed transactions of a block with their index rows, so that they can be read without its shreds.
 pub fn put_transactions(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransaction]) {
+    put_rows(batch, slot, transactions);
+    put_index_rows(batch, slot, transactions);
+}
+
+/// Stores the transactions of a block. The caller indexes them.
+pub(crate) fn put_rows(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransaction]) {
     let mut row = Vec::new();
     for (first, some) in (0..)
         .step_by(ROW_TRANSACTIONS)
@@ -42,6 +49,9 @@ pub fn put_transactions(batch: &mut Batch, slot: Slot, transactions: &[ExecutedT
     for number in 0..=(transactions.len() / ROW_RESULTS) as u32 {
         batch.delete(Space::Transactions, keys::results(slot, number).to_vec());
     }
+}
+
+fn put_index_rows(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransaction]) {
     // Sorted, because the database inserts neighbours faster.
     let numbered = || transactions.iter().zip(0_u32..);
     let mut signatures: Vec<_> = numbered()
@@ -63,24 +73,32 @@ pub fn put_transactions(batch: &mut Batch, slot: Slot, transactions: &[ExecutedT
 }
 
 /// Removes the index rows that point into a row of transactions.
-pub(crate) fn forget_indexes(batch: &mut Batch, key: &[u8], value: &[u8]) {
-    let row = decode_row(key, value).unwrap_or_default();
+pub(crate) fn forget_indexes(store: &dyn Store, batch: &mut Batch, key: &[u8]) -> Result<(), LedgerError> {
+    let value = store.get(Space::Transactions, key)?.unwrap_or_default();
+    let row = decode_row(key, &value).unwrap_or_default();
     for Located { slot, index, record } in &row {
-        batch.delete(
-            Space::Signatures,
-            keys::signature(&record.signature(), *slot, *index).to_vec(),
-        );
+        // A block that is in the tables has no index rows, and a removal costs the database as much as a write.
+        let signature_key = keys::signature(&record.signature(), *slot, *index);
+        if store.get(Space::Signatures, &signature_key)?.is_none() {
+            break;
+        }
+        batch.delete(Space::Signatures, signature_key.to_vec());
         record
             .addresses()
             .for_each(|address| batch.delete(Space::Addresses, keys::address(address, *slot).to_vec()));
     }
     // A row with one transaction may be of format 3.
     if let [Located { slot, index, record }] = &row[..] {
-        batch.delete(Space::Signatures, keys::format_3::signature(&record.signature(), *slot));
+        let signature_key = keys::format_3::signature(&record.signature(), *slot);
+        if store.get(Space::Signatures, &signature_key)?.is_none() {
+            return Ok(());
+        }
+        batch.delete(Space::Signatures, signature_key);
         for address in record.addresses() {
             batch.delete(Space::Addresses, keys::format_3::address(address, *slot, *index));
         }
     }
+    Ok(())
 }
 
 fn decode_row(key: &[u8], mut value: &[u8]) -> Result<Vec<Located>, LedgerError> {

@@ -16,9 +16,9 @@ impl Sweep<'_> {
     /// Removes the rows from key `first` up to, but not including, `last`.
     pub(crate) fn rows(&mut self, space: Space, first: &[u8], last: &[u8]) -> Result<(), LedgerError> {
         for key in self.store.keys(space, first, last, self.room)? {
-            // A standalone transaction has rows in the indexes, which can only be found from its content.
+            // A standalone transaction may have rows in the indexes, which can only be found from its content.
             if space == Space::Transactions && key.len() == keys::INDEXED_BYTES {
-                forget_indexes(self.batch, &key, &self.store.get(space, &key)?.unwrap_or_default());
+                forget_indexes(self.store, self.batch, &key)?;
             }
             self.batch.delete(space, key);
             self.room -= 1;

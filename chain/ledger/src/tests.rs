@@ -20,7 +20,7 @@ use sundog_types::{
         variant::{DATA_HEADERS, DATA_SHRED_SIZE, Kind, Variant},
         wire::{CommonHeader, DATA_COMPLETE, DataHeader},
     },
-    store::{Batch, Space, Store as _},
+    store::{Batch, Space, Store as _, Write},
 };
 
 const EVERYONE: Pubkey = Pubkey::new_from_array([7; 32]);
@@ -216,7 +216,9 @@ fn lookups_agree_with_standalone_blocks_before_and_after_merging() {
         if slot <= 30 || slot % 100 == 0 {
             new.add_standalone(&made);
         }
-        if slot > 20 && slot % 100 != 0 {
+        if slot > 20 && slot % 7 == 0 {
+            new.add(&(made.0, Vec::new()));
+        } else if slot > 20 && slot % 100 != 0 {
             new.add(&made);
         }
     }
@@ -295,6 +297,12 @@ fn a_block_is_stored_standalone_if_its_shreds_are_missing_or_of_another_version(
         fixture.commit(&fixture.ledger.block_batch(&made.0).unwrap());
         assert_eq!(fixture.ledger.transactions(made.0.slot).unwrap(), made.0.transactions);
         assert_eq!(fixture.ledger.positions(&signature(0)).unwrap(), [(made.0.slot, 0)]);
+
+        // A leader stores most of its own blocks this way, so they must be as cheap to index and to remove.
+        assert_eq!(fixture.index_rows(), 0);
+        let removal = fixture.ledger.forget(made.0.slot, 0).unwrap();
+        let is_index_row = |write: &Write| matches!(write, Write::Delete(Space::Signatures | Space::Addresses, _));
+        assert!(!removal.writes.iter().any(is_index_row));
     }
 }
 

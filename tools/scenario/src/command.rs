@@ -28,6 +28,8 @@ pub enum CommandStep {
 pub enum CommandEvent {
     /// A line of its standard output or error.
     Printed(String),
+    /// A part of a long line, which goes on in the next event.
+    PrintedPart(String),
     /// Its exit status, or `None` if a signal ended it. It prints nothing after this.
     Exited(Option<i32>),
 }

@@ -24,6 +24,8 @@ struct Run {
     /// Those of the rules' phrases that it has printed.
     printed: BTreeSet<String>,
     last_line: Option<String>,
+    /// The last part of a line that goes on. A phrase or a color code may begin in it.
+    previous_part: String,
 }
 
 /// All runs of a scenario. It has at most one entry for each step.
@@ -128,6 +130,13 @@ impl Runs {
                 log: self.take_line(name, &line),
                 failure: None,
             },
+            CommandEvent::PrintedPart(part) => {
+                let log = self.take_line(name, &part);
+                if let Some(run) = self.runs.get_mut(name) {
+                    run.previous_part = part;
+                }
+                Reaction { log, failure: None }
+            }
             CommandEvent::Exited(status) => self.take_exit(name, status),
         }
     }
@@ -135,8 +144,8 @@ impl Runs {
     fn take_line(&mut self, name: &str, line: &str) -> Option<String> {
         let run = self.runs.get_mut(name)?;
         // Some tools color their output even in a pipe, as Vitest does in CI.
-        let line = console::strip_ansi_codes(line);
-        let plain = Vec::from_iter(line.split_whitespace()).join(" ");
+        let joined = std::mem::take(&mut run.previous_part) + line;
+        let plain = Vec::from_iter(console::strip_ansi_codes(&joined).split_whitespace()).join(" ");
         for phrase in self.phrases.get(name).into_iter().flatten() {
             if plain.contains(phrase) {
                 run.printed.insert(phrase.clone());
@@ -148,7 +157,7 @@ impl Runs {
 
         self.logged_lines += 1;
         match self.logged_lines.saturating_sub(LOGGED_LINES_MAX) {
-            0 => Some(format!("{name} | {line}")),
+            0 => Some(format!("{name} | {}", console::strip_ansi_codes(line))),
             1 => Some(format!(
                 "further output is left out after {LOGGED_LINES_MAX} lines; rules still see it"
             )),
@@ -320,5 +329,19 @@ mod tests {
         );
         assert_eq!(logged.unwrap(), "app |  Tests  1 passed");
         assert!(runs.find("app", &RunFact::Prints("Tests 1 passed".to_owned())).0);
+    }
+
+    #[test]
+    fn a_phrase_may_span_the_parts_of_a_long_line_but_not_two_lines() {
+        let mut runs = started(&["app prints 'All done'"]);
+        let phrase = RunFact::Prints("All done".to_owned());
+        runs.take("app", CommandEvent::PrintedPart("All".to_owned()));
+        print(&mut runs, " d");
+        print(&mut runs, "one");
+        assert!(!runs.find("app", &phrase).0);
+
+        runs.take("app", CommandEvent::PrintedPart("All d\x1b[3".to_owned()));
+        print(&mut runs, "2mone");
+        assert!(runs.find("app", &phrase).0);
     }
 }

@@ -32,7 +32,7 @@ struct Run {
     /// `None` once the command has exited, and its other processes were killed.
     group: Option<ProcessGroup>,
     child: Child,
-    lines: Receiver<String>,
+    lines: Receiver<CommandEvent>,
     /// When it is killed, or, once it has exited, when its output is given up.
     deadline: Option<Instant>,
 }
@@ -117,7 +117,7 @@ impl Run {
         let mut events = Vec::new();
         while events.len() < WAITING_LINES_MAX {
             match self.lines.try_recv() {
-                Ok(line) => events.push(CommandEvent::Printed(line)),
+                Ok(printed) => events.push(printed),
                 Err(TryRecvError::Empty) if !is_due => break,
                 Err(_) => {
                     events.extend(status.map(|status| CommandEvent::Exited(status.code())));
@@ -143,22 +143,31 @@ impl Drop for Run {
 }
 
 /// Ends when the last writer has closed the pipe, or nobody listens any more.
-fn read_lines(pipe: PipeReader, lines: &SyncSender<String>) {
+fn read_lines(pipe: PipeReader, lines: &SyncSender<CommandEvent>) {
     let mut reader = BufReader::new(pipe);
     let mut bytes = Vec::new();
-    while reader
-        .by_ref()
-        .take(LINE_BYTES_MAX)
-        .read_until(b'\n', &mut bytes)
-        .is_ok_and(|count| count > 0)
-    {
-        let line = String::from_utf8_lossy(&bytes)
-            .trim_end_matches(['\n', '\r'])
-            .to_owned();
-        if lines.send(line).is_err() {
+    loop {
+        let read = reader.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes);
+        if bytes.is_empty() {
             return;
         }
-        bytes.clear();
+
+        let goes_on = read.is_ok_and(|count| count as u64 == LINE_BYTES_MAX) && !bytes.ends_with(b"\n");
+        let printed = if goes_on {
+            // The limit may have split a character, which then goes into the next part.
+            let split_bytes = bytes.utf8_chunks().last().map_or(0, |chunk| chunk.invalid().len());
+            let rest = bytes.split_off(bytes.len() - split_bytes);
+            CommandEvent::PrintedPart(String::from_utf8_lossy(&std::mem::replace(&mut bytes, rest)).into_owned())
+        } else {
+            let line = String::from_utf8_lossy(&bytes)
+                .trim_end_matches(['\n', '\r'])
+                .to_owned();
+            bytes.clear();
+            CommandEvent::Printed(line)
+        };
+        if lines.send(printed).is_err() {
+            return;
+        }
     }
 }
 
@@ -185,7 +194,7 @@ mod tests {
         while lines.last().is_none_or(|line| line != last) {
             for (_, event) in commands.events() {
                 match event {
-                    CommandEvent::Printed(line) => lines.push(line),
+                    CommandEvent::Printed(line) | CommandEvent::PrintedPart(line) => lines.push(line),
                     CommandEvent::Exited(status) => return (lines, Some(status)),
                 }
             }
@@ -220,6 +229,13 @@ mod tests {
         let (lines, status) = follow(&mut commands, "");
         assert_eq!((lines.len(), status), (count + 2, Some(Some(0))));
         assert_eq!((lines[count].len() as u64, &*lines[count + 1]), (LINE_BYTES_MAX, "x"));
+    }
+
+    #[test]
+    fn a_long_line_is_split_between_characters() {
+        let first = "x".repeat(LINE_BYTES_MAX as usize - 1);
+        let mut commands = shell(r#"echo "$1""#, &[&format!("{first}é!")]);
+        assert_eq!(follow(&mut commands, "").0, [&first, "é!"]);
     }
 
     #[test]

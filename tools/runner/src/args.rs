@@ -32,8 +32,8 @@ pub struct TestArgs {
     /// Run random faults from these seeds. Default: planned faults for a suite, and 0..6 for a script.
     #[arg(long, value_name = "FROM..TO", value_parser = seeds, conflicts_with_all = ["accept", "accepted"])]
     pub(crate) seeds: Option<Range<u64>>,
-    /// The time after which no further fault is tried. Default for a suite: ten calm runs, at least 120, and as long as
-    /// the faults around its sends need; with --accept, no limit.
+    /// Try every planned fault until this time is up. Default for a suite: a fixed choice of faults, however long it
+    /// takes; with --accept, all of them.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) budget: Option<u64>,
     /// How many copies of a suite run at once. They share its files and databases, so raise this only if that is safe.

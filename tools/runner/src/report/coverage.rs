@@ -37,7 +37,7 @@ pub(crate) struct SiteCoverage {
     tried: BTreeSet<String>,
     /// A run was made, but the fault did not happen or the run could not be judged.
     not_reached: BTreeSet<String>,
-    /// The time ran out first.
+    /// The time ran out first, or the search left it out.
     not_tried: BTreeSet<String>,
 }
 
@@ -116,7 +116,7 @@ impl Coverage {
         (tried, tried + left)
     }
 
-    /// How many faults were left when the time ran out.
+    /// How many faults had no run.
     pub(crate) fn untried(&self) -> usize {
         self.0.iter().map(|each| each.not_tried.len()).sum()
     }

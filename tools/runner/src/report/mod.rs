@@ -54,7 +54,7 @@ pub(crate) struct Report {
     /// The percentage of the planned faults that must be tried.
     #[serde(default)]
     pub min_coverage: Option<u8>,
-    /// How many experiments and reruns were waiting when the budget ran out. Only a planned search counts them.
+    /// How many experiments and reruns were left out, or waiting when the budget ran out. Only a planned search counts them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs_left: Option<usize>,
     /// Whether its findings were accepted, which promises that a later search finds no others.
@@ -250,7 +250,7 @@ impl Report {
         let runs_left = self.runs_left.unwrap_or_default();
         if self.needs_whole_plan && runs_left > 0 {
             return Some(format!(
-                "--accept is incomplete, because the search's time ran out with {} left; raise its --budget, and accept \
+                "--accept is incomplete, because the search ended with {} left; raise its --budget, and accept \
                  again",
                 counted(runs_left, "run")
             ));

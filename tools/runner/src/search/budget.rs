@@ -1,7 +1,7 @@
 //! Decides what a search may still do, so that a slow machine reaches the same exit code as a fast one.
 //!
-//! The budget only limits how many faults are tried. It never cuts off the work that decides the exit code, such as
-//! the rerun of a *lead*, which is a result that looks like a bug.
+//! The default budget applies only once the search has a finding, and so is certain to fail. No budget cuts off the
+//! rerun of a *lead*, which is a result that looks like a bug, while that can decide the exit code.
 
 use super::{experiment::Experiment, leads::Wanted};
 use crate::{TestArgs, report::Report, trial::Trial};
@@ -55,9 +55,11 @@ impl Budget {
 
     /// What a search with this report may do.
     pub(super) fn allowance(&self, report: &Report) -> Allowance {
-        // Once the product has a bug of its own, no further run can change the exit code.
+        let (findings, _) = report.findings.counts();
+        let has_findings = findings > 0;
+        // A stock client's weakness already fails the command, but the search goes on for the product's own bugs.
         let may_overrun = self.is_default && !report.findings.has_product_findings();
-        if may_overrun && report.coverage_shortfall().is_some() {
+        if may_overrun && (!has_findings || report.coverage_shortfall().is_some()) {
             return Allowance::default();
         }
         Allowance {
@@ -134,10 +136,13 @@ mod tests {
     }
 
     #[test]
-    fn the_default_budget_spares_the_essential_faults_until_the_product_has_a_finding() {
-        assert_eq!(limits("", &Report::default()), [false, true]);
+    fn the_default_budget_cuts_nothing_while_the_search_may_pass() {
+        assert_eq!(limits("", &Report::default()), [false, false]);
         assert_eq!(limits("--budget 9", &Report::default()), [true, true]);
+    }
 
+    #[test]
+    fn the_default_budget_spares_the_essential_faults_until_the_product_has_a_finding() {
         let shared = report_with("pay 5 gateway-timeout stock, throw passed-on, crash");
         assert_eq!(limits("", &shared), [false, true]);
         assert_eq!(leads_beyond_budget(&shared, false), Some(Wanted::Urgent));
@@ -152,7 +157,7 @@ mod tests {
     fn the_default_budget_lasts_until_the_minimum_coverage_is_reached() {
         let mut report = Report {
             min_coverage: Some(50),
-            ..Report::default()
+            ..report_with("pay 5 gateway-timeout stock, throw passed-on, crash")
         };
         report.coverage.at(&Site::default()).note_planned("hang");
         assert_eq!(limits("", &report), [false, false]);

@@ -30,6 +30,7 @@ mod outcome;
 mod planner;
 mod pool;
 mod queue;
+mod selection;
 mod suite;
 #[cfg(test)]
 mod tests;
@@ -72,7 +73,9 @@ pub(crate) struct Search<'a, 'b> {
     queue: Queue,
     /// The experiments that would repeat a finding which the team has accepted. They wait while the others go first.
     deferred: Vec<Experiment>,
-    /// The fault label and source location of each deferred experiment, until it has had a result.
+    /// The minor experiments that a search without `--budget` or `--accept` runs only to reach `--min-coverage`.
+    left_out: Vec<Experiment>,
+    /// The fault label and source location of each experiment at an accepted finding, until it has had a result.
     unchecked: Vec<(String, SourceLocation)>,
     leads: Leads,
     /// How many experiments reached their site and were judged.
@@ -100,6 +103,7 @@ impl<'a, 'b> Search<'a, 'b> {
             planner,
             queue: Queue::default(),
             deferred: Vec::new(),
+            left_out: Vec::new(),
             unchecked: Vec::new(),
             leads: Leads::default(),
             judged: 0,
@@ -116,6 +120,7 @@ impl<'a, 'b> Search<'a, 'b> {
         let planned = self.plan()?;
         let runs = counted(planned, "run");
         match self.budget.length {
+            Some(_) if args.budget.is_none() => say(format_args!("{runs} planned")),
             Some(length) => say(format_args!("{runs} planned, with a budget of {} s", length.as_secs())),
             None => say(format_args!("{runs} planned, and --accept makes them all")),
         }
@@ -125,11 +130,16 @@ impl<'a, 'b> Search<'a, 'b> {
 
         let explored = self.explore(job);
         let runs_left = self.queue.waiting().len() + self.deferred.len() + self.leads.waiting();
-        self.reporter.report.runs_left = Some(runs_left);
+        self.reporter.report.runs_left = Some(runs_left + self.left_out.len());
         std::mem::take(&mut self.leads).close(&mut self.reporter.report);
         explored?;
         if runs_left > 0 {
             say("the time ran out; to try the rest, raise --budget or use --shard");
+        } else if !self.left_out.is_empty() {
+            let runs = counted(self.left_out.len(), "run");
+            say(format_args!(
+                "left out {runs} with minor faults; to try those too, pass --budget SECONDS"
+            ));
         }
         anyhow::ensure!(self.judged > 0, "no fault reached the product, so nothing was checked");
 
@@ -215,19 +225,30 @@ impl<'a, 'b> Search<'a, 'b> {
             }
         }
 
+        self.note_planned(&experiments);
+        if args.budget.is_none() && !args.acceptance.accept {
+            self.left_out = selection::leave_out(&mut experiments);
+        }
         let planned = experiments.len();
         self.enqueue(experiments);
         Ok(planned)
     }
 
-    /// Queues experiments and lists them as untried, so that the coverage is right whenever the search ends.
-    fn enqueue(&mut self, experiments: Vec<Experiment>) {
-        let mut immediate = Vec::new();
+    /// Lists experiments as untried, so that the coverage is right whenever the search ends.
+    fn note_planned(&mut self, experiments: &[Experiment]) {
         for experiment in experiments {
             let label = experiment.label();
             self.reporter.report.coverage.at(&experiment.site).note_planned(&label);
-            if let Some(location) = self.accepted_location(&label, &experiment) {
+            if let Some(location) = self.accepted_location(&label, experiment) {
                 self.unchecked.push((label, location));
+            }
+        }
+    }
+
+    fn enqueue(&mut self, experiments: Vec<Experiment>) {
+        let mut immediate = Vec::new();
+        for experiment in experiments {
+            if self.accepted_location(&experiment.label(), &experiment).is_some() {
                 self.deferred.push(experiment);
             } else {
                 immediate.push(experiment);
@@ -290,11 +311,15 @@ impl<'a, 'b> Search<'a, 'b> {
             }
             self.run_batches(other_jobs.iter_mut().chain([&mut *first]).collect())?;
 
-            let Some(index) = self.choose_lead() else {
+            if let Some(index) = self.choose_lead() {
+                let lead = self.leads.remove(index);
+                self.confirm(first, lead)?;
+            } else if !self.left_out.is_empty() && self.reporter.report.coverage_shortfall().is_some() {
+                let rest = std::mem::take(&mut self.left_out);
+                self.enqueue(rest);
+            } else {
                 return Ok(());
-            };
-            let lead = self.leads.remove(index);
-            self.confirm(first, lead)?;
+            }
         }
     }
 
@@ -497,6 +522,7 @@ impl<'a, 'b> Search<'a, 'b> {
     fn plan_recovery(&mut self, experiment: &Experiment, trial: &Trial, outcome: &Outcome) {
         if outcome.finding.is_none() {
             let pairs = self.planner.plan_pairs(experiment, trial);
+            self.note_planned(&pairs);
             self.enqueue(pairs);
         }
     }

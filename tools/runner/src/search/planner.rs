@@ -80,9 +80,13 @@ impl<'a> Planner<'a> {
             .with_status(Status::Passed)
             .filter(|test| is_wanted(&test.id))
             .collect();
-        // A site goes to the first test that reaches it: the quickest one that does not expect an error.
+        // A site goes to the first test that reaches it: the one with the fewest calls that does not expect an error.
+        // Their durations would make the choice, and so the result, differ between runs.
         let calls_of = |id: &str| activities.get(id).map_or(&[][..], |activity| &activity.calls);
-        tests.sort_by_cached_key(|test| (calls_of(&test.id).iter().any(Call::has_failed), test.duration));
+        tests.sort_by_cached_key(|test| {
+            let calls = calls_of(&test.id);
+            (calls.iter().any(Call::has_failed), calls.len(), &test.id)
+        });
 
         for (test, activity) in tests
             .iter()

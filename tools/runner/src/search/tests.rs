@@ -626,7 +626,7 @@ fn a_request_through_the_products_transport_counts_for_the_function_that_the_tes
 #[test]
 fn an_experiment_moves_to_another_test_that_reaches_its_site_and_remembers_only_a_few() {
     let mut experiment = Planner::new(&production(), true)
-        .plan(&run(&[PAYS; 20].join(", ")), |_| true)
+        .plan(&run(&[PAYS; 10].join(", ")), |_| true)
         .remove(0);
     assert!(!experiment.fit(|moved| moved.test == "t8") && experiment.test == "t0");
     assert!(experiment.fit(|moved| moved.test == "t7") && experiment.test == "t7");

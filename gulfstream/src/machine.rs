@@ -140,7 +140,7 @@ impl Gulfstream {
         oldest.is_some_and(|since| self.now.since(since) >= WAIT_MAX)
     }
 
-    /// Whether we lead, or will so soon that votes and forwarded transactions are held for our blocks.
+    /// Whether we lead, or will so soon that forwarded transactions are held for our blocks.
     #[must_use]
     pub fn is_leading_soon(&self) -> bool {
         self.leaders.should_hold()
@@ -319,18 +319,14 @@ impl Gulfstream {
         self.sigverify.dedup_message(now, &tx)?;
         tx.held_since = Some(now);
 
-        let should_hold = self.leaders.should_hold();
-        // Voters send to the leaders themselves.
+        // Voters send to the leaders themselves. A vote is kept however distant our slot is: in a stalled cluster, ours
+        // may be the next block on its fork, and fork choice ignores it until it lands.
         if source == Source::Vote {
-            return if should_hold {
-                self.hold_vote(tx)
-            } else {
-                Err(DropReason::NotLeadingSoon)
-            };
+            return self.hold_vote(tx);
         }
 
         let relayed = self.relay(now, source, tx.packet());
-        if !should_hold {
+        if !self.leaders.should_hold() {
             return relayed;
         }
 
@@ -1024,6 +1020,14 @@ mod tests {
     fn the_vote_queue_rejects_other_transactions() {
         let cluster = Cluster::new(&[1]).check(Source::Vote, &[], 0);
         assert_eq!(cluster.dropped(DropReason::NotAVote), 1);
+    }
+
+    #[test]
+    fn a_vote_is_kept_for_a_distant_leader_slot() {
+        let mut cluster = Cluster::under(AGAVE, &[2, 3, 4, 2, 3, 4, 2, 1]);
+        assert!(!cluster.gulfstream.is_leading_soon());
+        cluster.packet(T0, Source::Vote, &samples::vote(1, 5));
+        assert_eq!(cluster.gulfstream.take_votes(9, 9_999).len(), 1);
     }
 
     #[test]

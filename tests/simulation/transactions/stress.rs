@@ -265,3 +265,33 @@ fn a_stranded_validator_rejoins_although_it_knows_none_of_the_voters() {
     sundog_shell::log_to_stderr("off");
     assert_eq!(stress::run(&stress::draw_all_faults(66_080, true)).violations, []);
 }
+
+/// A leader's first batch of a burst was sized for a host at full speed, and took four slots.
+#[test]
+fn a_slow_leader_measures_new_work_before_it_fills_a_batch() {
+    passes(&Plan::draw(92_210));
+}
+
+/// A node starts to replay a block while it is 200 times slower, which at that speed would take 37 minutes.
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_slowdown_ends_for_the_jobs_that_are_running() {
+    let plan = stress::draw_all_faults(91_136, false).with_episodes(&[1, 2]);
+    assert_eq!(stress::run(&plan).violations, []);
+}
+
+/// The temporary node first hears only the validators that lag, and its first slots look new.
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_temporary_node_does_not_repeat_a_block_of_the_old_identity() {
+    for seed in [100_035, 100_102] {
+        assert_eq!(stress::run(&stress::draw_all_faults(seed, false)).violations, []);
+    }
+}
+
+/// The fork with more votes stays the lighter one until a vote lands that was cast long before its leader's slots.
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_leader_lands_its_own_old_vote_in_a_stalled_cluster() {
+    assert_eq!(stress::run(&stress::draw_all_faults(100_053, false)).violations, []);
+}

@@ -205,6 +205,30 @@ impl<E> Engine<E> {
         self.buckets.values_mut().for_each(|bucket| bucket.retain(others));
     }
 
+    /// Makes some of a host's future events happen sooner. `wait` gets an event and the time left until it, and returns
+    /// the new time for those that move.
+    pub(crate) fn reschedule(&mut self, host: usize, wait: impl Fn(&E, Duration) -> Option<Duration>) {
+        let passed_us = self.passed_us();
+        let mut moved = Vec::new();
+        for (at_us, bucket) in &mut self.buckets {
+            let left = Duration::from_micros(at_us - passed_us);
+            for (owner, event) in std::mem::take(bucket) {
+                let new_wait = event
+                    .as_ref()
+                    .filter(|_| owner == host)
+                    .and_then(|event| wait(event, left));
+                match (new_wait, event) {
+                    (Some(after), Some(event)) => moved.push((after, event)),
+                    (_, event) => bucket.push((owner, event)),
+                }
+            }
+        }
+
+        for (after, event) in moved {
+            self.push(after, host, event);
+        }
+    }
+
     /// Sends a datagram from one host to another: the event happens after a delay, unless the datagram is lost or a cut
     /// is in its way. Returns whether it will arrive.
     pub(crate) fn send(&mut self, from: usize, to: usize, event: E) -> bool {

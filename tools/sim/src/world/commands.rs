@@ -1,7 +1,7 @@
 //! Injects faults into a world. [`World::act`] takes the commands of `sundog localnet`, and the other public methods
 //! change the network, a clock or a process directly.
 
-use super::{World, addresses::Dns, hard_fork};
+use super::{World, addresses::Dns, event::Event, hard_fork};
 use crate::{Play as _, cuts::Cuts};
 use solana_signer::Signer as _;
 use std::{iter, sync::Arc, time::Duration};
@@ -103,7 +103,18 @@ impl World {
     /// Makes every job of a host take `factor` times as long. A factor of 1 restores its speed. Unlike with
     /// `slow-cpu`, the node is not told, so it behaves as on a busy machine.
     pub fn slow_down(&mut self, host: usize, factor: u32) {
-        self.hosts[host].cpu.slowdown = factor.max(1);
+        let factor = factor.max(1);
+        let before = std::mem::replace(&mut self.hosts[host].cpu.slowdown, factor);
+        if factor >= before {
+            return;
+        }
+
+        // Work that has begun speeds up too. A slowed job may otherwise outlast its fault by hours.
+        self.engine.reschedule(host, |event, left| {
+            matches!(event, Event::Input(sundog_node::Input::Done(_))).then(|| left * factor / before)
+        });
+        self.hosts[host].update_hash_time(self.engine.now());
+        self.reset_timer(host);
     }
 
     /// Pauses a node's process, as `sundog localnet pause` does.

@@ -64,7 +64,7 @@ pub(crate) struct ClusterVotes {
     pub(super) last_message: Option<Now>,
     /// The highest slot of each staked vote account's votes of any kind, until `first_voted` is known.
     heard: BTreeMap<Pubkey, Slot>,
-    /// Where over a third of the stake was when this node first heard its votes.
+    /// Where over a third of the stake was when this node had first heard the votes of over two thirds.
     first_voted: Option<Slot>,
     catch_up: CatchUp,
 }
@@ -132,12 +132,17 @@ impl ClusterVotes {
     pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &BankForks) {
         if self.first_voted.is_none() {
             let stakes = forks.root_bank().current_epoch_stakes();
-            let heard = self
+            let heard: Vec<_> = self
                 .heard
                 .iter()
                 .map(|(account, slot)| (*slot, stakes.of_vote_account(account)))
                 .collect();
-            self.first_voted = highest_slot_of(heard, StakeThreshold::OverOneThird, stakes.total());
+            // The first voters to be heard may be the ones that lag, and the validator whose identity we have is
+            // probably still restarting.
+            let heard_stake: u128 = heard.iter().map(|(_, stake)| u128::from(*stake)).sum();
+            if StakeThreshold::OverTwoThirds.is_met(heard_stake, stakes.total()) {
+                self.first_voted = highest_slot_of(heard, StakeThreshold::OverOneThird, stakes.total());
+            }
         }
 
         let timeout = TIMEOUT_MIN.max(slot_time * TIMEOUT_SLOTS);

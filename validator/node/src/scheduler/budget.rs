@@ -2,6 +2,7 @@
 
 use crate::scheduler::time_model::{Estimate, TimeModel, Work};
 use std::time::Duration;
+use sundog_types::Now;
 
 /// A batch aims at this fraction of a slot. That is long enough to spread over several cores, and short enough for votes
 /// and better-paying transactions to get into the same block.
@@ -15,6 +16,7 @@ const WORST_TIME_MAX: Duration = Duration::from_millis(400);
 /// Decides how many of a queue's transactions go into one batch.
 pub(crate) struct Budget<'a> {
     model: &'a TimeModel,
+    now: Now,
     /// The most time that the first item may take. An item is a transaction, or a whole bundle.
     first_max: Duration,
     /// The most time that several items may take together.
@@ -25,11 +27,12 @@ pub(crate) struct Budget<'a> {
 
 impl<'a> Budget<'a> {
     /// A budget with `left` to go in a slot of this length. If it `may_overrun`, the first item always fits.
-    pub(crate) fn new(model: &'a TimeModel, slot: Duration, left: Duration, may_overrun: bool) -> Self {
+    pub(crate) fn new(model: &'a TimeModel, now: Now, slot: Duration, left: Duration, may_overrun: bool) -> Self {
         let target = BATCH_TIME_MAX.min(slot / BATCHES_PER_SLOT);
         if may_overrun {
             return Self {
                 model,
+                now,
                 first_max: Duration::MAX,
                 total_max: target,
                 taken: None,
@@ -40,6 +43,7 @@ impl<'a> Budget<'a> {
         let total_max = (left / 2).max(BATCH_TIME_MIN).min(left).min(target);
         Self {
             model,
+            now,
             first_max: left,
             total_max,
             taken: None,
@@ -50,16 +54,21 @@ impl<'a> Budget<'a> {
     pub(crate) fn admit(&mut self, item: impl IntoIterator<Item = Work>) -> bool {
         let mut total = self.taken.unwrap_or_default();
         for work in item {
-            let Estimate { expected, worst } = self.model.estimate(work);
+            let Estimate {
+                expected,
+                planned,
+                worst,
+            } = self.model.estimate(self.now, work);
             total = Estimate {
                 expected: total.expected + expected,
+                planned: total.planned + planned,
                 worst: total.worst + worst,
             };
         }
 
         let fits = match self.taken {
             None => total.expected <= self.first_max,
-            Some(_) => total.expected <= self.total_max && total.worst <= WORST_TIME_MAX,
+            Some(_) => total.planned <= self.total_max && total.worst <= WORST_TIME_MAX,
         };
         if fits {
             self.taken = Some(total);

@@ -24,6 +24,7 @@
 //! - Nothing is too long to be scheduled. Work that does not fit runs alone, early in a slot.
 //! - A queue that was waiting when a block began gets a batch in it, however late, unless the followers are behind.
 //! - A batch that took too long raises its estimate at once, so the same work comes back in smaller batches.
+//! - A kind that has not just been measured starts with a small batch.
 //!
 //! # What this module does not know
 //! Prices, banks, cost limits and consensus. Nothing here affects whether a block is valid.
@@ -145,7 +146,7 @@ impl Scheduler {
         if left.is_zero() && !may_overrun {
             return Err(Wait::NextSlot);
         }
-        Ok(Budget::new(&self.model, length, left, may_overrun))
+        Ok(Budget::new(&self.model, now, length, left, may_overrun))
     }
 
     /// Notes that a batch from this queue is being executed.

@@ -37,6 +37,14 @@ fn begun(waiting: &[Queue]) -> Scheduler {
     scheduler
 }
 
+/// Like [`begun`], after a batch in which the heavy kind took as long as an unknown one is expected to.
+fn measured(waiting: &[Queue], at_ms: u64) -> Scheduler {
+    let mut scheduler = begun(waiting);
+    let took = Duration::from_micros(28_100);
+    scheduler.finished(at(at_ms), PARENT.next(), vec![(HEAVY, 1_400_000)], took);
+    scheduler
+}
+
 /// How many of 64 equal transactions go into a batch at this time.
 fn batch_size(scheduler: &Scheduler, now_ms: u64, work: Work) -> usize {
     let Ok(mut budget) = scheduler.budget(at(now_ms), Transactions, PARENT) else {
@@ -56,14 +64,28 @@ fn run(scheduler: &mut Scheduler, work: Work, used: u64, each: Duration) -> usiz
 fn batches_grow_to_a_quarter_of_a_slot_on_a_fast_machine_and_shrink_at_once_on_a_slow_one() {
     let mut scheduler = begun(&[]);
     let sizes = [(); 7].map(|()| run(&mut scheduler, HEAVY, 1_400_000, ms(3)));
-    assert_eq!(sizes, [3, 10, 19, 25, 28, 31, 32]);
+    assert_eq!(sizes, [1, 10, 19, 25, 28, 31, 32]);
 
     run(&mut scheduler, HEAVY, 1_400_000, ms(45));
     assert_eq!(batch_size(&scheduler, 0, HEAVY), 2);
+    let unknown = Work {
+        kind: 9,
+        ..DEFAULT_LIMIT
+    };
     assert_eq!(
-        batch_size(&scheduler, 0, Work { kind: 9, ..HEAVY }),
-        2,
+        [&begun(&[]), &scheduler].map(|scheduler| batch_size(scheduler, 0, unknown)),
+        [6, 3],
         "an unknown program is as slow"
+    );
+}
+
+#[test]
+fn a_kind_that_has_not_just_been_measured_starts_with_a_small_batch() {
+    let mut scheduler = begun(&[Transactions]);
+    scheduler.finished(at(0), PARENT.next(), vec![(DEFAULT_LIMIT, 195_000)], ms(4));
+    assert_eq!(
+        [999, 1_000].map(|now| batch_size(&scheduler, now, DEFAULT_LIMIT)),
+        [25, 6]
     );
 }
 
@@ -71,10 +93,10 @@ fn batches_grow_to_a_quarter_of_a_slot_on_a_fast_machine_and_shrink_at_once_on_a
 fn transactions_that_use_little_of_their_request_fill_whole_batches() {
     let mut scheduler = begun(&[]);
     let sizes = [(); 2].map(|()| run(&mut scheduler, DEFAULT_LIMIT, 5_000, Duration::from_micros(150)));
-    assert_eq!(sizes, [24, 64]);
+    assert_eq!(sizes, [6, 64]);
     assert_eq!(
         batch_size(&scheduler, 0, HEAVY),
-        3,
+        1,
         "that says nothing about another program"
     );
 }
@@ -96,7 +118,7 @@ fn the_compilation_of_a_program_is_forgotten_within_a_few_batches() {
 
 #[test]
 fn a_batch_leaves_the_followers_half_of_the_remaining_time() {
-    let sizes = [0, 200, 280, 360, 380, 400].map(|now| batch_size(&begun(&[]), now, HEAVY));
+    let sizes = [0, 200, 280, 360, 380, 400].map(|now| batch_size(&measured(&[], 0), now, HEAVY));
     assert_eq!(sizes, [3, 3, 2, 1, 0, 0]);
 }
 
@@ -115,7 +137,7 @@ fn work_that_is_longer_than_a_slot_runs_alone_and_early() {
 
 #[test]
 fn a_late_block_takes_one_batch_from_each_queue_that_was_waiting() {
-    let mut scheduler = begun(&[Transactions]);
+    let mut scheduler = measured(&[Transactions], 5_000);
     scheduler.time_up();
     assert_eq!(Vec::from_iter(scheduler.queues()), [Votes, Transactions]);
     assert_eq!(batch_size(&scheduler, 5_000, HEAVY), 3);
@@ -166,10 +188,10 @@ fn the_oldest_block_and_the_oldest_kind_are_forgotten_when_the_tables_are_full()
 
     run(&mut scheduler, HEAVY, 1_400_000, ms(3_000));
     for kind in 2..2 + KINDS_MAX as u64 {
-        assert_eq!(batch_size(&scheduler, 0, HEAVY), 1);
+        assert_eq!(batch_size(&scheduler, 300, HEAVY), 0);
         scheduler.finished(at(1), PARENT, vec![(Work { kind, ..HEAVY }, 1_400_000)], ms(1));
     }
-    assert_eq!(batch_size(&scheduler, 0, HEAVY), 3);
+    assert_eq!(batch_size(&scheduler, 300, HEAVY), 1);
 }
 
 #[test]
@@ -220,5 +242,5 @@ fn a_batch_takes_few_calls_of_a_program_that_has_not_been_measured() {
     let mut budget = scheduler
         .budget(now, Queue::Transactions, Slot::ZERO)
         .expect("the slot has just begun");
-    assert_eq!((0..40).take_while(|_| budget.admit([call])).count(), 3);
+    assert_eq!((0..40).take_while(|_| budget.admit([call])).count(), 1);
 }

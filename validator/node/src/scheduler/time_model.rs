@@ -16,6 +16,11 @@ pub(crate) const KINDS_MAX: usize = 4_096;
 const DEFAULT_UNIT_PS: u64 = 20_000;
 /// What loading and committing any transaction counts as.
 const OVERHEAD_UNITS: u64 = 5_000;
+/// For how long a measurement is trusted. The machine's other load may have changed since an older one.
+const TRUSTED_TIME: Duration = Duration::from_secs(1);
+/// How many times its expected time a kind without a trusted measurement takes up in a batch. Its first batch is then
+/// small, and measures it for the next.
+const UNTRUSTED_FACTOR: u32 = 4;
 
 /// What is known of a transaction before it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +63,8 @@ impl Work {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Estimate {
     pub(crate) expected: Duration,
+    /// The expected time, with a margin if that is a guess.
+    pub(crate) planned: Duration,
     /// The time if it uses all the units that it requests.
     pub(crate) worst: Duration,
 }
@@ -93,11 +100,18 @@ impl Default for TimeModel {
 }
 
 impl TimeModel {
-    pub(crate) fn estimate(&self, work: Work) -> Estimate {
+    pub(crate) fn estimate(&self, now: Now, work: Work) -> Estimate {
         let profile = self.profile(work.kind, work.requested_units);
-        let used_units = profile.used_units.min(work.requested_units);
+        let expected = profile.time(profile.used_units.min(work.requested_units));
+        let measured = self.kinds.get(&work.kind);
+        let is_trusted = measured.is_some_and(|(at, _)| now.since(at) < TRUSTED_TIME);
         Estimate {
-            expected: profile.time(used_units),
+            expected,
+            planned: if is_trusted {
+                expected
+            } else {
+                expected * UNTRUSTED_FACTOR
+            },
             worst: profile.time(work.requested_units),
         }
     }

@@ -114,6 +114,14 @@ impl Host {
         self.disk.power_off();
     }
 
+    /// Lets the PoH recorder make its remaining hashes at the CPU's present speed.
+    pub(crate) fn update_hash_time(&mut self, now: Now) {
+        let clock = &self.faults.clock;
+        let poh_now = clock.poh_time(clock.read(now));
+        let hashing = &mut self.process.hashing;
+        hashing.start(hashing.reached(poh_now), poh_now, self.cpu.hash_time());
+    }
+
     /// Passes an input to the PoH recorder, and returns its responses to the node.
     pub(crate) fn run_recorder(&mut self, now: Now, input: RecorderInput) -> Vec<Input> {
         let clock = &mut self.faults.clock;

@@ -295,3 +295,11 @@ fn a_temporary_node_does_not_repeat_a_block_of_the_old_identity() {
 fn a_leader_lands_its_own_old_vote_in_a_stalled_cluster() {
     assert_eq!(stress::run(&stress::draw_all_faults(100_053, false)).violations, []);
 }
+
+/// A late leader used to put two and a half slots of work before followers that are ten times slower.
+#[test]
+fn a_fast_leader_does_not_bury_a_transfer_under_unconfirmed_work() {
+    for seed in [101_133, 101_239] {
+        passes(&Plan::draw(seed));
+    }
+}

@@ -82,6 +82,12 @@ impl Client {
         !self.is_done() && self.pending.iter().all(|sent| sent.kind != Kind::Transfer)
     }
 
+    /// Whether a call that was sent before this moment is still pending.
+    pub(super) fn has_unconfirmed_call(&self, world: &World) -> bool {
+        let is_earlier_call = |sent: &Sent| sent.kind != Kind::Transfer && sent.at < world.engine.now();
+        self.pending.iter().any(is_earlier_call)
+    }
+
     pub(super) fn send_call(&mut self, world: &mut World, host: usize, call: HeavyCall) {
         let Some(bank) = confirmed_bank(world, host) else {
             return;

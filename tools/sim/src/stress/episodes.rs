@@ -39,6 +39,8 @@ pub(super) struct EpisodeRunner<'a> {
     pub(super) rotation: Option<Rotation>,
     /// The hosts that will be offered a state from another fork.
     pub(super) deceived: BTreeSet<usize>,
+    /// Whether a slowdown began after a leader had run a call at full speed, and before its followers had.
+    pub(super) has_slowed_under_load: bool,
     /// The first location that no host has had.
     free_location: usize,
     rng: ChaCha8Rng,
@@ -59,6 +61,7 @@ impl<'a> EpisodeRunner<'a> {
             double_voter: None,
             rotation: None,
             deceived: BTreeSet::new(),
+            has_slowed_under_load: false,
             free_location: world.hosts.len(),
             rng: ChaCha8Rng::seed_from_u64(!plan.seed),
         }
@@ -152,7 +155,10 @@ impl<'a> EpisodeRunner<'a> {
         match *disruption {
             Disruption::Burst { host, count, call } => (0..count).for_each(|_| client.send_call(world, host, call)),
             Disruption::Bundle { host, call } => client.send_bundle(world, host, call),
-            Disruption::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
+            Disruption::Slow { ref hosts, factor } => {
+                self.has_slowed_under_load |= client.has_unconfirmed_call(world);
+                hosts.iter().for_each(|host| world.slow_down(*host, factor));
+            }
             Disruption::Starve { ref hosts, .. } => hosts.iter().for_each(|host| world.stall(*host)),
             Disruption::Absence { host } | Disruption::Move { host } => {
                 world.kill(host);

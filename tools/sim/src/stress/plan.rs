@@ -252,7 +252,8 @@ impl Plan {
 
     /// How long a better-paying transfer may take to be confirmed, if no host stalls or is cut off. Each slot may run over
     /// by the time that the slowest host takes for the longest call or bundle.
-    pub(super) fn latency_max(&self) -> Option<Duration> {
+    /// If hosts `have_slowed_under_load`, the fastest leader is one at full speed.
+    pub(super) fn latency_max(&self, have_slowed_under_load: bool) -> Option<Duration> {
         let mut factors = vec![1; self.stakes.len()];
         let mut longest = Duration::ZERO;
         for disruption in self.disruptions() {
@@ -276,7 +277,12 @@ impl Plan {
             } else {
                 Duration::from_millis(self.hashing_ms)
             };
-        let (fastest, slowest) = (*factors.iter().min()?, *factors.iter().max()?);
+        let slowest = *factors.iter().max()?;
+        let fastest = if have_slowed_under_load {
+            1
+        } else {
+            *factors.iter().min()?
+        };
         let first_blocks = 2 * slot * slowest / fastest;
         Some(first_blocks.max((slot + longest * slowest) * LATENCY_SLOTS))
     }

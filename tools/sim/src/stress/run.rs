@@ -311,6 +311,7 @@ impl<'a> Run<'a> {
             plan,
             world,
             client,
+            episodes,
             rejoins,
             delay,
             readiness,
@@ -328,9 +329,12 @@ impl<'a> Run<'a> {
         } else {
             slots * SKIPPED_PERCENT_MAX / 100
         };
-        let skips = (plan.is_even() && skipped > skipped_max).then(|| format!("{skipped} of {slots} were skipped"));
+        let is_even = plan.is_even() && (plan.stakes.len() == 1 || !episodes.has_slowed_under_load);
+        let skips = (is_even && skipped > skipped_max).then(|| format!("{skipped} of {slots} were skipped"));
         let slowest = client.slowest_transfer;
-        let late = plan.latency_max().filter(|limit| slowest > *limit);
+        let late = plan
+            .latency_max(episodes.has_slowed_under_load)
+            .filter(|limit| slowest > *limit);
         let late = late.map(|limit| format!("one took {slowest:.1?}, and the limit is {limit:.1?}"));
 
         let verdicts = [

@@ -136,7 +136,7 @@ impl Scheduler {
     /// Why the queue must wait.
     pub(crate) fn budget(&self, now: Now, queue: Queue, confirmed: Slot) -> Result<Budget<'_>, Wait> {
         let SlotPlan { parent, ends, length } = self.slot;
-        if self.debt.overdue(now, confirmed, parent, length) > length / 2 {
+        if self.debt.is_too_high(now, confirmed, parent, length) {
             return Err(Wait::Followers);
         }
 

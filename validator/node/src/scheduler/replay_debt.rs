@@ -37,14 +37,21 @@ impl ReplayDebt {
         }
     }
 
-    /// The work after the confirmed block, up to but not including `parent`, whose votes are normally still on their way.
-    pub(crate) fn overdue(&self, now: Now, confirmed: Slot, parent: Slot, slot_time: Duration) -> Duration {
-        let mut overdue = Duration::ZERO;
-        for (_, (took, finished)) in self.blocks.range(confirmed.next().min(parent)..parent) {
-            if now.since(*finished) < *took * SLOWDOWN_MAX + slot_time * VOTING_SLOTS {
-                overdue += *took;
+    /// Whether a leader that builds on `parent` must wait for the followers before it adds more work.
+    pub(crate) fn is_too_high(&self, now: Now, confirmed: Slot, parent: Slot, slot_time: Duration) -> bool {
+        let mut before_parent = Duration::ZERO;
+        let mut total = Duration::ZERO;
+        for (slot, (took, finished)) in self.blocks.range(confirmed.next()..) {
+            if now.since(*finished) >= *took * SLOWDOWN_MAX + slot_time * VOTING_SLOTS {
+                continue;
             }
+            // The votes for the parent are normally still on their way.
+            if *slot < parent {
+                before_parent += *took;
+            }
+            // A call that is longer than a slot must not leave the next block empty.
+            total += slot_time.min(*took);
         }
-        overdue
+        before_parent > slot_time / 2 || total > slot_time * 3 / 2
     }
 }

@@ -177,6 +177,21 @@ fn a_leader_waits_until_older_work_is_confirmed_but_not_through_a_partition() {
 }
 
 #[test]
+fn a_leader_has_at_most_one_and_a_half_slots_of_work_unconfirmed() {
+    let wait = |work_ms: [u64; 3]| {
+        let mut scheduler = begun(&[Transactions]);
+        for (slot, work_ms) in (999..).zip(work_ms) {
+            scheduler.replayed(at(0), Slot::new(slot), ms(work_ms));
+        }
+        scheduler.budget(at(0), Transactions, Slot::new(998)).err()
+    };
+    assert_eq!(wait([200, 400, 0]), None);
+    assert_eq!(wait([200, 400, 1]), Some(Wait::Followers));
+    assert_eq!(wait([0, 400, 201]), Some(Wait::Followers));
+    assert_eq!(wait([0, 3_000, 0]), None, "one long call counts as a slot");
+}
+
+#[test]
 fn the_oldest_block_and_the_oldest_kind_are_forgotten_when_the_tables_are_full() {
     let mut scheduler = begun(&[]);
     scheduler.replayed(at(0), Slot::new(1), ms(300));

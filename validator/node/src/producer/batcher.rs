@@ -114,7 +114,13 @@ impl Batcher {
         let batch = match queue {
             Queue::Votes => Batch::of(pool.take_votes(BATCH_TRANSACTIONS, BATCH_BYTES)),
             Queue::Bundles => take_bundle(budget()?, slot, pool),
-            Queue::Transactions => take_transactions(budget()?, count_max, pool),
+            Queue::Transactions => match budget() {
+                Err(QueueReason::FollowersBehind) => {
+                    let light = pool.take_if(|next| self.scheduler.may_skip_wait(work_of(next)));
+                    return Batch::of(Vec::from_iter(light)).ok_or(QueueReason::FollowersBehind);
+                }
+                budget => take_transactions(budget?, count_max, pool),
+            },
         };
         batch.ok_or(QueueReason::NoTimeLeft)
     }

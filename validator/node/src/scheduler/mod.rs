@@ -43,6 +43,9 @@ use std::time::Duration;
 use sundog_types::{Now, Slot};
 use time_model::TimeModel;
 
+/// The most cost units of a transaction that need not wait for the followers. A transfer with a priority fee fits.
+const LIGHT_UNITS_MAX: u64 = 20_000;
+
 /// Where a batch comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Queue {
@@ -81,6 +84,8 @@ struct Turns {
     follows_votes: bool,
     /// Whether the last batch other than votes was a bundle.
     follows_bundle: bool,
+    /// Whether it has had a batch of single transactions.
+    has_transactions: bool,
     is_time_up: bool,
 }
 
@@ -117,6 +122,7 @@ impl Scheduler {
             follows_votes,
             follows_bundle,
             is_time_up,
+            ..
         } = self.turns;
         let mut order = [Queue::Votes, Queue::Bundles, Queue::Transactions];
         if follows_bundle {
@@ -149,10 +155,17 @@ impl Scheduler {
         Ok(Budget::new(&self.model, now, length, left, may_overrun))
     }
 
+    /// Whether the best-paying transaction may run although the followers are behind. Each block takes one that is
+    /// light, so that a transfer which outbids the load waits only for the work that is already in blocks.
+    pub(crate) const fn may_skip_wait(&self, work: Work) -> bool {
+        !self.turns.has_transactions && work.requested_units <= LIGHT_UNITS_MAX
+    }
+
     /// Notes that a batch from this queue is being executed.
     pub(crate) fn started(&mut self, queue: Queue) {
         self.turns.is_owed[queue as usize] = false;
         self.turns.follows_votes = queue == Queue::Votes;
+        self.turns.has_transactions |= queue == Queue::Transactions;
         if queue != Queue::Votes {
             self.turns.follows_bundle = queue == Queue::Bundles;
         }

@@ -192,6 +192,19 @@ fn a_leader_has_at_most_one_and_a_half_slots_of_work_unconfirmed() {
 }
 
 #[test]
+fn one_light_transaction_in_each_block_need_not_wait_for_the_followers() {
+    let transfer = Work {
+        kind: 3,
+        requested_units: 10_500,
+    };
+    let mut scheduler = begun(&[Transactions]);
+    scheduler.started(Votes);
+    assert!(scheduler.may_skip_wait(transfer) && !scheduler.may_skip_wait(DEFAULT_LIMIT));
+    scheduler.started(Transactions);
+    assert!(!scheduler.may_skip_wait(transfer));
+}
+
+#[test]
 fn the_oldest_block_and_the_oldest_kind_are_forgotten_when_the_tables_are_full() {
     let mut scheduler = begun(&[]);
     scheduler.replayed(at(0), Slot::new(1), ms(300));

@@ -1,12 +1,9 @@
 //! The recent blockhashes of a fork, which decide whether a transaction is recent enough
 //! (protocol/banks.md#age).
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
-use sundog_types::{
-    Hash,
-    compact::{CompactCollect, CompactSort},
-};
+use sundog_types::Hash;
 
 /// A hash is kept for this many further blocks.
 pub const BLOCKHASHES_MAX: u64 = 300;
@@ -27,9 +24,16 @@ pub(crate) struct Registered {
 /// The latest blockhashes of one fork. Age counts blocks, not slots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockhashQueue {
-    pub(crate) hashes: BTreeMap<Hash, Registered>,
+    /// Sorted by hash. Every bank copies its parent's, which for a map would take fifty allocations.
+    #[serde(deserialize_with = "sorted")]
+    pub(crate) hashes: Vec<(Hash, Registered)>,
     last: Hash,
     pub(crate) last_index: u64,
+}
+
+/// Reads the hashes as a map, so that they are sorted and distinct whatever a peer has sent.
+fn sorted<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<(Hash, Registered)>, D::Error> {
+    BTreeMap::deserialize(deserializer).map(Vec::from_iter)
 }
 
 impl BlockhashQueue {
@@ -40,7 +44,7 @@ impl BlockhashQueue {
             lamports_per_signature,
         };
         Self {
-            hashes: [(genesis_hash, registered)].into_iter().collect_map(),
+            hashes: vec![(genesis_hash, registered)],
             last: genesis_hash,
             last_index: 0,
         }
@@ -51,15 +55,17 @@ impl BlockhashQueue {
         self.last_index += 1;
         let oldest = self.last_index.saturating_sub(BLOCKHASHES_MAX);
         if self.hashes.len() as u64 >= BLOCKHASHES_MAX {
-            self.hashes.retain(|_, registered| registered.index >= oldest);
+            self.hashes.retain(|(_, registered)| registered.index >= oldest);
         }
-        self.hashes.insert(
-            hash,
-            Registered {
-                index: self.last_index,
-                lamports_per_signature,
-            },
-        );
+
+        let registered = Registered {
+            index: self.last_index,
+            lamports_per_signature,
+        };
+        match self.position(&hash) {
+            Ok(position) => self.hashes[position].1 = registered,
+            Err(position) => self.hashes.insert(position, (hash, registered)),
+        }
         self.last = hash;
     }
 
@@ -73,7 +79,7 @@ impl BlockhashQueue {
     pub(crate) fn restore(hashes: BTreeMap<Hash, Registered>, last_index: u64) -> Option<Self> {
         let last = *hashes.iter().find(|(_, registered)| registered.index == last_index)?.0;
         Some(Self {
-            hashes,
+            hashes: Vec::from_iter(hashes),
             last,
             last_index,
         })
@@ -82,28 +88,32 @@ impl BlockhashQueue {
     /// How many blocks ago a hash was registered.
     #[must_use]
     pub(crate) fn age(&self, hash: &Hash) -> Option<u64> {
-        self.hashes
-            .get(hash)
-            .map(|registered| self.last_index - registered.index)
+        self.get(hash).map(|registered| self.last_index - registered.index)
     }
 
     /// The lamports per signature registered with a hash.
     #[must_use]
     pub fn lamports_per_signature(&self, hash: &Hash) -> Option<u64> {
-        self.hashes
-            .get(hash)
-            .map(|registered| registered.lamports_per_signature)
+        self.get(hash).map(|registered| registered.lamports_per_signature)
     }
 
     /// The newest hashes with their lamports per signature, for the RecentBlockhashes sysvar (protocol/banks.md#sysvars).
     pub(crate) fn newest(&self) -> Vec<(Hash, u64)> {
         let mut newest: Vec<_> = self.hashes.iter().collect();
-        newest.compact_sort_by_key(|(_, registered)| std::cmp::Reverse(registered.index));
+        newest.sort_unstable_by_key(|(hash, registered)| (std::cmp::Reverse(registered.index), hash));
         newest
             .into_iter()
             .take(SYSVAR_ENTRIES)
             .map(|(hash, known)| (*hash, known.lamports_per_signature))
             .collect()
+    }
+
+    fn get(&self, hash: &Hash) -> Option<&Registered> {
+        Some(&self.hashes[self.position(hash).ok()?].1)
+    }
+
+    fn position(&self, hash: &Hash) -> Result<usize, usize> {
+        self.hashes.binary_search_by(|(known, _)| known.cmp(hash))
     }
 }
 
@@ -135,5 +145,27 @@ mod tests {
         queue.register(hash(0), 7);
         assert_eq!(queue.age(&hash(0)), Some(0));
         assert_eq!(queue.lamports_per_signature(&hash(0)), Some(7));
+    }
+
+    #[test]
+    fn it_is_stored_as_a_map_and_reads_back_in_any_order() {
+        let mut queue = BlockhashQueue::new(hash(5), 0);
+        [9, 2, 7]
+            .into_iter()
+            .for_each(|number| queue.register(hash(number), number));
+        let as_map = (BTreeMap::from_iter(queue.hashes.clone()), queue.last, queue.last_index);
+        assert_eq!(
+            bincode::serialize(&queue).unwrap(),
+            bincode::serialize(&as_map).unwrap()
+        );
+
+        let mut reversed = queue.clone();
+        reversed.hashes.reverse();
+        let read: BlockhashQueue = bincode::deserialize(&bincode::serialize(&reversed).unwrap()).unwrap();
+        assert_eq!(read, queue);
+        assert_eq!(
+            read.newest(),
+            [(7, 7), (2, 2), (9, 9), (5, 0)].map(|(number, fee)| (hash(number), fee))
+        );
     }
 }

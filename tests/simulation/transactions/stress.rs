@@ -303,3 +303,10 @@ fn a_fast_leader_does_not_bury_a_transfer_under_unconfirmed_work() {
         passes(&Plan::draw(seed));
     }
 }
+
+/// A leader in the reserve waits for a validator that was down during its last blocks, which nobody has voted for.
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_returning_validator_repairs_the_unvoted_blocks_that_a_leader_waits_on() {
+    assert_eq!(stress::run(&stress::draw_all_faults(110_160, false)).violations, []);
+}

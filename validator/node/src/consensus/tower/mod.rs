@@ -34,7 +34,6 @@ use leader::{Leader, Next};
 use leader_rules::FirstVote;
 use observed_votes::ObservedVotes;
 use report::TowerReport;
-use reserve::Reserve;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
@@ -51,7 +50,6 @@ const RESENT_SHREDS_MAX: usize = 2_048;
 pub(crate) struct TowerBft {
     pub(crate) tower: Tower,
     pub(crate) leader: Leader,
-    reserve: Reserve,
     pub(crate) observed: ObservedVotes,
     voting: Voting,
     pub(crate) duplicates: DuplicateBlocks,
@@ -67,7 +65,6 @@ impl TowerBft {
         let this = Self {
             tower: restored.tower,
             leader: Leader::new(init.root.slot()),
-            reserve: Reserve::new(),
             observed: ObservedVotes::default(),
             voting: Voting::default(),
             duplicates: DuplicateBlocks::new(),
@@ -123,7 +120,7 @@ impl TowerBft {
                 }
             }
             Input::Announced(node, slots) => {
-                self.reserve.note_announced(node, slots, chain);
+                self.observed.note_announced(node, slots, chain, out);
                 for &slot in slots {
                     self.feed(TowerInput::Announced { node, slot }, chain, out);
                 }
@@ -151,7 +148,7 @@ impl TowerBft {
 
     pub(super) fn poll_leader(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<LeaderStep> {
         loop {
-            let is_saving_slots = |tip| self.reserve.should_wait(tip, &self.observed.cluster, chain);
+            let is_saving_slots = |tip| self.observed.reserve.should_wait(tip, &self.observed.cluster, chain);
             let slot = match self.leader.poll(chain, is_saving_slots)? {
                 Next::Step(step) => return Some(step),
                 Next::Due(slot) => slot,
@@ -371,7 +368,7 @@ impl TowerBft {
 
     /// Whether this node leads no slot for now, so that the leader schedule lasts until the cluster is back.
     fn is_saving_slots(&self, chain: &ChainView<'_>) -> bool {
-        !chain.producer.is_busy() && self.reserve.should_wait(self.tip(chain), self.votes(), chain)
+        !chain.producer.is_busy() && self.observed.reserve.should_wait(self.tip(chain), self.votes(), chain)
     }
 
     /// Whether the cluster has passed our `slot`, with a block on the same parent that we are still replaying. Our block
@@ -446,7 +443,7 @@ impl TowerBft {
 
         // Check that we have the right ancestors for the blocks that others voted for. That check starts only from a
         // duplicate-confirmed block, and the newest votes may be for none. So add the latest one, if we lack it.
-        let mut voted = self.observed.wanted(chain).into_iter().collect_set();
+        let mut voted = self.observed.missing_voted_slots(chain).into_iter().collect_set();
         voted.extend(
             self.tower
                 .latest_duplicate_confirmed_slot()

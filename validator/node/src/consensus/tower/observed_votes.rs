@@ -1,5 +1,6 @@
 //! Vote transactions outside of blocks: they confirm blocks, and show which blocks this node must repair.
 
+use super::reserve::Reserve;
 use crate::{
     consensus::{
         chain_view::ChainView,
@@ -30,6 +31,7 @@ const TOWER_SLOTS_MAX: usize = 32;
 #[derive(Default)]
 pub(crate) struct ObservedVotes {
     pub(crate) cluster: ClusterVotes,
+    pub(super) reserve: Reserve,
     /// The tower of each validator whose latest vote is *distant*: beyond the leader schedule that we know. Its older
     /// slots tell repair where to start.
     distant_towers: BTreeMap<Pubkey, Vec<Slot>>,
@@ -87,6 +89,22 @@ impl ObservedVotes {
         }
     }
 
+    /// Notes the slots that a node has announced in gossip.
+    pub(super) fn note_announced(&mut self, node: Pubkey, slots: &[Slot], chain: &ChainView<'_>, out: &mut Out) {
+        self.reserve.note_announced(node, slots, chain);
+        let is_unvoted = slots.iter().any(|slot| *slot > self.cluster.highest_seen);
+        if is_unvoted && !self.reserve.awaited_slots(&self.cluster, chain).is_empty() {
+            out.turbine(sundog_turbine::Input::Wanted(self.wanted(chain)));
+        }
+    }
+
+    /// The slots from which repair starts, the lowest first.
+    fn wanted(&self, chain: &ChainView<'_>) -> Vec<Slot> {
+        let mut slots = self.missing_voted_slots(chain).into_iter().collect_set();
+        slots.extend(self.reserve.awaited_slots(&self.cluster, chain));
+        slots.into_iter().take(WANTED_MAX).collect()
+    }
+
     /// The slots of the latest votes that this node lacks, the lowest first.
     ///
     /// Shreds of a slot beyond the leader schedule cannot be verified. For such a vote, the highest scheduled slot of its
@@ -97,7 +115,7 @@ impl ObservedVotes {
     /// Older votes are ignored, because repair finds a missing block from whatever is built on it. Agave also requests
     /// slots that 52 % of the stake announce in EpochSlots, but an announcement carries no hash, so it says no more
     /// than a block built on that slot does.
-    pub(crate) fn wanted(&self, chain: &ChainView<'_>) -> Vec<Slot> {
+    pub(crate) fn missing_voted_slots(&self, chain: &ChainView<'_>) -> Vec<Slot> {
         let stakes = chain.forks.root_bank().current_epoch_stakes();
         let staked = self
             .cluster

@@ -23,13 +23,15 @@ pub(super) struct Reserve {
     announced: BoundedMap<Pubkey, Slot>,
 }
 
-impl Reserve {
-    pub(super) const fn new() -> Self {
+impl Default for Reserve {
+    fn default() -> Self {
         Self {
             announced: BoundedMap::new(NODES_MAX, Evict::Highest),
         }
     }
+}
 
+impl Reserve {
     pub(super) fn note_announced(&mut self, node: Pubkey, slots: &[Slot], chain: &ChainView<'_>) {
         let Some(&highest) = slots.iter().max() else { return };
         if chain.depth_in_reserve(highest).is_none() {
@@ -40,6 +42,16 @@ impl Reserve {
         if newest.bank.current_epoch_stakes().of_node(&node) > 0 {
             self.raise(node, highest);
         }
+    }
+
+    /// The announced blocks that this node lacks, and whose leader may be waiting for it. They are so far beyond every
+    /// vote that neither a vote nor a later block will lead repair to them.
+    pub(super) fn awaited_slots(&self, votes: &ClusterVotes, chain: &ChainView<'_>) -> Vec<Slot> {
+        let unvoted = votes.highest_seen.saturating_add(UNSEEN_BLOCKS_MAX as u64)..chain.leaders.known_end();
+        let announced = self.announced.values().copied();
+        announced
+            .filter(|slot| unvoted.contains(slot) && chain.forks.lacks(*slot))
+            .collect()
     }
 
     /// Whether no block may be built on `tip` until more of the cluster has caught up.
@@ -157,7 +169,7 @@ mod tests {
     #[test]
     fn a_full_table_refuses_new_nodes_and_still_updates_known_ones() {
         let node = |number: usize| Pubkey::try_from([number.to_be_bytes(); 4].concat()).expect("32 bytes");
-        let mut reserve = Reserve::new();
+        let mut reserve = Reserve::default();
         for number in 0..=NODES_MAX {
             reserve.raise(node(number), Slot::new(5));
         }

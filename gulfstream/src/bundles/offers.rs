@@ -192,8 +192,12 @@ impl Offers {
 
     pub(super) fn expire(&mut self, now: Now, block_height: u64) {
         self.finish_where(|pending| {
-            let is_blockhash_expired = pending.last_valid_block_height.is_some_and(|last| last < block_height);
-            if is_blockhash_expired || now.since(pending.submitted_at) >= LIFETIME {
+            // On a stalled chain a blockhash stays valid, and the leader that has the offer could still land it.
+            let has_expired = match pending.last_valid_block_height {
+                Some(last) => last < block_height,
+                None => now.since(pending.submitted_at) >= LIFETIME,
+            };
+            if has_expired {
                 Some(Status::Expired {
                     windows: pending.windows,
                 })

@@ -196,6 +196,15 @@ fn a_bundle_without_a_sundog_leader_waits_until_it_expires() {
 }
 
 #[test]
+fn a_bundle_lasts_as_long_as_its_blockhash_on_a_stalled_chain() {
+    let mut node = TestNode::new(&[AGAVE]);
+    node.submit(Some(150));
+    node.wait(2 * LIFETIME);
+    node.tip(3);
+    assert_eq!(node.status(), Status::NoLeader);
+}
+
+#[test]
 fn a_pending_bundle_survives_a_change_of_identity() {
     let mut old = TestNode::new(&[SUNDOG]);
     let mut new = TestNode::new(&[SUNDOG]);

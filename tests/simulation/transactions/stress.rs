@@ -310,3 +310,9 @@ fn a_fast_leader_does_not_bury_a_transfer_under_unconfirmed_work() {
 fn a_returning_validator_repairs_the_unvoted_blocks_that_a_leader_waits_on() {
     assert_eq!(stress::run(&stress::draw_all_faults(110_160, false)).violations, []);
 }
+
+/// A fast leader used to skip the windows of a slow validator that was still replaying its blocks.
+#[test]
+fn a_leader_waits_for_the_validator_that_its_own_blocks_keep_busy() {
+    assert_eq!(passes(&Plan::draw(112_205)).skipped, 0);
+}

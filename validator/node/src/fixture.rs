@@ -181,6 +181,7 @@ impl Fixture {
             leaders: &self.schedules.leaders,
             gossip: &self.gossip,
             producing: None,
+            are_followers_busy: false,
         }
     }
 

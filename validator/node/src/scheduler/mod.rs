@@ -161,6 +161,13 @@ impl Scheduler {
         !self.turns.has_transactions && work.requested_units <= LIGHT_UNITS_MAX
     }
 
+    /// Whether a block with over half a slot of work is still waiting for the followers' votes.
+    pub(crate) fn are_followers_busy(&self, now: Now, confirmed: Slot, slot_time: Duration) -> bool {
+        self.debt
+            .unconfirmed(now, confirmed, slot_time)
+            .any(|(_, took)| took > slot_time / 2)
+    }
+
     /// Notes that a batch from this queue is being executed.
     pub(crate) fn started(&mut self, queue: Queue) {
         self.turns.is_owed[queue as usize] = false;

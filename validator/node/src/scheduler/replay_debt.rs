@@ -37,20 +37,30 @@ impl ReplayDebt {
         }
     }
 
+    /// The blocks that are still waited for, with the time that their work took here.
+    pub(crate) fn unconfirmed(
+        &self,
+        now: Now,
+        confirmed: Slot,
+        slot_time: Duration,
+    ) -> impl Iterator<Item = (Slot, Duration)> {
+        self.blocks
+            .range(confirmed.next()..)
+            .filter(move |(_, (took, finished))| now.since(*finished) < *took * SLOWDOWN_MAX + slot_time * VOTING_SLOTS)
+            .map(|(slot, (took, _))| (*slot, *took))
+    }
+
     /// Whether a leader that builds on `parent` must wait for the followers before it adds more work.
     pub(crate) fn is_too_high(&self, now: Now, confirmed: Slot, parent: Slot, slot_time: Duration) -> bool {
         let mut before_parent = Duration::ZERO;
         let mut total = Duration::ZERO;
-        for (slot, (took, finished)) in self.blocks.range(confirmed.next()..) {
-            if now.since(*finished) >= *took * SLOWDOWN_MAX + slot_time * VOTING_SLOTS {
-                continue;
-            }
+        for (slot, took) in self.unconfirmed(now, confirmed, slot_time) {
             // The votes for the parent are normally still on their way.
-            if *slot < parent {
-                before_parent += *took;
+            if slot < parent {
+                before_parent += took;
             }
             // A call that is longer than a slot must not leave the next block empty.
-            total += slot_time.min(*took);
+            total += slot_time.min(took);
         }
         before_parent > slot_time / 2 || total > slot_time * 3 / 2
     }

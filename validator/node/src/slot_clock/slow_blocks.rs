@@ -160,7 +160,7 @@ impl SlowBlocks {
         }
 
         let left = WINDOW_WAIT_MAX.saturating_sub(spent_on_window);
-        if has_recent_heartbeat(slot, view) {
+        if has_recent_heartbeat(slot, view) || view.are_followers_busy {
             return left;
         }
 
@@ -207,7 +207,7 @@ impl SlowBlocks {
     fn block_in_progress(&self, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<Awaited> {
         // The next leader cannot begin before it has replayed the tip.
         let mut awaited = None;
-        if !view.now.reached(self.others_busy_until) {
+        if !view.now.reached(self.others_busy_until) || view.are_followers_busy {
             awaited = Some(Awaited::Leader(deadlines.open));
         }
 

@@ -25,7 +25,8 @@ impl Faults {
     }
 
     pub(crate) fn check_enabled(&self) -> anyhow::Result<()> {
-        let problem = Problem::new(Code::FaultsOff).text("fault injection is off on this localnet; start it with ");
+        let problem =
+            Problem::new(Code::FaultsOff).text("fault injection is off on this localnet; stop it, and start it with ");
         ensure!(
             self.is_enabled,
             problem.flag_as("--faults", "`sundog localnet --faults`").fixes_it()

@@ -5,9 +5,11 @@
 use super::experiment::{Experiment, Priority};
 use std::collections::BTreeMap;
 
-/// How many experiments each minor fault gets: if it is cheap, if it needs real slots, and if it lasts half a minute.
-const CHEAP_MAX: usize = 8;
-const COSTLY_MAX: usize = 2;
+/// How many experiments a minor fault gets.
+const USUAL_MAX: usize = 8;
+/// The same for one that needs real slots, or is similar to a better one.
+const UNPROMISING_MAX: usize = 2;
+/// The same for one that lasts half a minute.
 const LENGTHY_MAX: usize = 1;
 
 /// Removes and returns the experiments to leave out. Every essential one stays, and the best few of each minor fault.
@@ -38,10 +40,10 @@ pub(super) fn leave_out(experiments: &mut Vec<Experiment>) -> Vec<Experiment> {
 fn limit(experiment: &Experiment) -> usize {
     if experiment.priority == Priority::Lengthy {
         LENGTHY_MAX
-    } else if experiment.is_costly() {
-        COSTLY_MAX
+    } else if experiment.is_costly() || experiment.priority == Priority::Variant {
+        UNPROMISING_MAX
     } else {
-        CHEAP_MAX
+        USUAL_MAX
     }
 }
 

@@ -296,10 +296,10 @@ fn a_leader_lands_its_own_old_vote_in_a_stalled_cluster() {
     assert_eq!(stress::run(&stress::draw_all_faults(100_053, false)).violations, []);
 }
 
-/// A late leader used to put two and a half slots of work before followers that are ten times slower.
+/// The followers are 10 or 30 times slower than the leader.
 #[test]
 fn a_fast_leader_does_not_bury_a_transfer_under_unconfirmed_work() {
-    for seed in [101_133, 101_239] {
+    for seed in [101_133, 101_239, 131_328] {
         passes(&Plan::draw(seed));
     }
 }

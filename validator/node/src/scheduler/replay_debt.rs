@@ -44,10 +44,15 @@ impl ReplayDebt {
         confirmed: Slot,
         slot_time: Duration,
     ) -> impl Iterator<Item = (Slot, Duration)> {
+        // The followers replay one block after the other.
+        let mut replayed_by = Now::default();
         self.blocks
             .range(confirmed.next()..)
-            .filter(move |(_, (took, finished))| now.since(*finished) < *took * SLOWDOWN_MAX + slot_time * VOTING_SLOTS)
-            .map(|(slot, (took, _))| (*slot, *took))
+            .filter_map(move |(slot, (took, finished))| {
+                replayed_by = replayed_by.max(*finished).after(*took * SLOWDOWN_MAX);
+                let has_expired = now.reached(replayed_by.after(slot_time * VOTING_SLOTS));
+                (!has_expired).then_some((*slot, *took))
+            })
     }
 
     /// Whether a leader that builds on `parent` must wait for the followers before it adds more work.

@@ -177,6 +177,16 @@ fn a_leader_waits_until_older_work_is_confirmed_but_not_through_a_partition() {
 }
 
 #[test]
+fn the_wait_for_a_block_begins_when_the_followers_could_have_replayed_the_one_before() {
+    let mut scheduler = begun(&[Transactions]);
+    for slot in [998, 999] {
+        scheduler.replayed(at(0), Slot::new(slot), ms(300));
+    }
+    let is_busy = |now| scheduler.are_followers_busy(at(now), Slot::new(997), ms(400));
+    assert_eq!([22_399, 22_400].map(is_busy), [true, false]);
+}
+
+#[test]
 fn a_leader_has_at_most_one_and_a_half_slots_of_work_unconfirmed() {
     let wait = |work_ms: [u64; 3]| {
         let mut scheduler = begun(&[Transactions]);

@@ -316,3 +316,12 @@ fn a_returning_validator_repairs_the_unvoted_blocks_that_a_leader_waits_on() {
 fn a_leader_waits_for_the_validator_that_its_own_blocks_keep_busy() {
     assert_eq!(passes(&Plan::draw(112_205)).skipped, 0);
 }
+
+/// A validator that has changed its identity is alone on a fork, where only its temporary node can land its vote.
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_validator_without_leader_slots_draws_the_cluster_to_its_fork() {
+    for seed in [100_080, 130_262, 130_298] {
+        assert_eq!(stress::run(&stress::draw_all_faults(seed, false)).violations, []);
+    }
+}

@@ -18,6 +18,10 @@ impl LatestGossipVotes {
         *latest = block.max(*latest);
     }
 
+    pub(super) fn of(&self, voter: &Pubkey) -> Option<BlockKey> {
+        self.0.get(voter).copied()
+    }
+
     pub(super) fn has_voted_after(&self, voter: &Pubkey, slot: Slot) -> bool {
         self.0.get(voter).is_some_and(|(voted, _)| *voted > slot)
     }

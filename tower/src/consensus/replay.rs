@@ -93,9 +93,10 @@ impl Consensus {
             self.gossip_votes.record(*voter, (slot, hash));
             self.progress.update_propagation(slot, voter, &self.commitment);
         }
-        // We have our own block without voting for it, so our stake counts toward its propagation at once.
+        // We have our own block without voting for it, so our stake counts toward its propagation at once. A temporary
+        // node counts that of its validator, whose EpochSlots are ignored while the new identity has no stake.
         if block.mine
-            && let Some(our_account) = our_account
+            && let Some(our_account) = our_account.or_else(|| self.followed_voter(slot))
         {
             self.progress.update_propagation(slot, &our_account, &self.commitment);
         }
@@ -143,9 +144,33 @@ impl Consensus {
         // Gossip votes carry no weight in fork choice, so only a few of them can change our decision.
         let has_propagated = self.progress.update_propagation(slot, &voter, &self.commitment);
         let has_confirmed = self.check_slot_agrees_with_cluster(block, out);
-        if has_propagated || has_confirmed || self.decision.is_switch_retry_due(now) || self.mismatch.has_disputes() {
+        let is_due = self.decision.is_switch_retry_due(now) || self.mismatch.has_disputes();
+        if has_propagated || has_confirmed || is_due || self.fills_slots_of(&voter, slot) {
             self.decide(now, out);
         }
+    }
+
+    /// Whether this is a temporary node, to whose identity the epoch of `slot` gives the leader slots of `voter`.
+    fn fills_slots_of(&self, voter: &Pubkey, slot: Slot) -> bool {
+        let account = self.commitment.electorate(slot).by_vote_account.get(voter);
+        self.voting.vote_account().is_none() && account.is_some_and(|account| account.node == self.voting.identity())
+    }
+
+    /// The vote account whose leader slots we fill in the epoch of `slot`.
+    fn followed_voter(&self, slot: Slot) -> Option<Pubkey> {
+        let mut voters = self.commitment.electorate(slot).by_vote_account.keys().copied();
+        voters.find(|voter| self.fills_slots_of(voter, slot))
+    }
+
+    /// The latest vote of the validator whose leader slots we fill, if its block is above the root.
+    fn followed_vote(&self) -> Option<BlockKey> {
+        if self.voting.vote_account().is_some() {
+            return None;
+        }
+
+        let (heaviest, _) = self.progress.fork_choice().best_overall();
+        let block @ (slot, _) = self.gossip_votes.of(&self.followed_voter(heaviest)?)?;
+        (slot > self.root() && self.progress.key_of(slot) == Some(block)).then_some(block)
     }
 
     /// A validator that is locked out of our fork cannot vote for it, but its EpochSlots still prove propagation.
@@ -265,6 +290,7 @@ impl Consensus {
             progress: &self.progress,
             gossip_votes: &self.gossip_votes,
             tower: self.voting.tower(),
+            followed_vote: self.followed_vote(),
             history: &self.voting.history,
             purged_vote: self.duplicates.purged_vote(),
             is_saving: self.voting.is_saving(),

@@ -20,6 +20,8 @@ pub(super) struct View<'a> {
     pub(super) progress: &'a ProgressMap,
     pub(super) gossip_votes: &'a LatestGossipVotes,
     pub(super) tower: &'a Tower,
+    /// On a temporary node, the latest vote of the validator whose leader slots it fills.
+    pub(super) followed_vote: Option<BlockKey>,
     pub(super) history: &'a VoteHistory,
     pub(super) purged_vote: Option<&'a PurgedVote>,
     /// Whether the previous vote's tower is still being saved.
@@ -44,8 +46,14 @@ pub(super) fn select_vote_and_reset_forks(view: &View<'_>) -> Selection {
     let heaviest = view.progress.fork_choice().best_overall();
     let last_vote = view.progress.last_vote(view.tower);
 
-    let switch = last_vote.map_or(Switch::SameFork, |vote| check_switch(view, vote, heaviest.0));
-    let (build_on, reset) = select_reset_fork(view, last_vote, heaviest, switch);
+    // A validator that has changed its identity has no leader slots. If it cannot leave its fork, only the temporary node
+    // can make a block there for its vote to land in.
+    let binding_vote = last_vote.or(view.followed_vote.map(|block| LastVote {
+        slot: block.0,
+        block: Some(block),
+    }));
+    let switch = binding_vote.map_or(Switch::SameFork, |vote| check_switch(view, vote, heaviest.0));
+    let (build_on, reset) = select_reset_fork(view, binding_vote, heaviest, switch);
 
     let is_super_refresh = last_vote.is_some_and(|vote| needs_super_refresh(view, vote, build_on.0, reset));
     let candidate = if is_super_refresh { build_on.0 } else { heaviest.0 };
@@ -312,6 +320,7 @@ mod tests {
             progress,
             gossip_votes: &gossip_votes,
             tower,
+            followed_vote: None,
             history: &VoteHistory::default(),
             purged_vote,
             is_saving: false,

@@ -2,7 +2,10 @@
 
 use super::samples::{OTHER_HASH, T0, account, block, key, signer, slot};
 use super::*;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    time::Duration,
+};
 
 /// A machine that has replayed three blocks, and is saving its vote for the first.
 fn machine() -> Consensus {
@@ -110,4 +113,38 @@ fn a_node_that_follows_the_confirmed_fork_infers_no_block_id() {
 #[test]
 fn a_block_id_that_a_third_names_outranks_the_leaders_vote() {
     assert_eq!(chosen_id(2, &[vote(1, LATER, OTHER_HASH)]), Some(OTHER_HASH));
+}
+
+/// A node without a vote account, to whose identity the schedule gives the slots of validator 2 (51%).
+fn temporary_node(blocks: &[(u64, u64)]) -> Consensus {
+    let mut machine = Consensus::new(ConsensusConfig::default(), None, key(0), None, signer());
+    for &(number, parent) in blocks {
+        let mut block = block(number, parent);
+        let voters = &mut Arc::make_mut(&mut block.epoch_stakes).by_vote_account;
+        voters.get_mut(&account(2)).unwrap().node = signer().identity();
+        block.mine = true;
+        machine.handle(T0, Input::Frozen(block), &mut Vec::new());
+    }
+    machine
+}
+
+#[test]
+fn a_temporary_node_builds_on_the_fork_that_its_validator_cannot_leave() {
+    let mut machine = temporary_node(&[(1, 0), (2, 0), (3, 2), (9, 1)]);
+    let mut parent_after = |voter: u8, number| {
+        machine.handle(
+            T0.after(Duration::from_secs(voter.into())),
+            vote(voter, number, Hash::default()),
+            &mut Vec::new(),
+        );
+        machine.reset_block()
+    };
+    assert_eq!(parent_after(1, 9), key(9));
+    assert_eq!(parent_after(2, 2), key(3), "38% are no switch proof");
+    assert_eq!(parent_after(3, 9), key(9));
+}
+
+#[test]
+fn a_temporary_node_counts_its_validators_stake_toward_propagation() {
+    assert!(temporary_node(&[(1, 0), (2, 1)]).is_propagated(slot(2)));
 }

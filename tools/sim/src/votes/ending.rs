@@ -71,7 +71,7 @@ impl VotesWorld {
             let stored_parent = |voter: usize, slot| self.hosts[voter].stored_parent(&self.chain, slot);
             self.watch.update(passed, || {
                 self.checker
-                    .halt(|voter| self.hosts[voter].machine.as_ref(), stored_parent, |_| false)
+                    .halt(|voter| self.hosts[voter].machine.as_ref(), stored_parent)
             });
         }
         if asked {

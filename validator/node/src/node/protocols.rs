@@ -356,7 +356,7 @@ impl Node {
             E::SlotStarted { slot, .. } => {
                 self.cluster.highest_shred = self.cluster.highest_shred.max(slot);
                 if let Some(leader) = self.schedules.leaders.leader(slot)
-                    && !self.is_our_block(slot)
+                    && !self.producer.has_produced(slot)
                 {
                     self.cluster.begun_blocks.add(leader, slot);
                     self.out.push(Effect::Event(Event::SlotStarted {
@@ -384,7 +384,7 @@ impl Node {
                 if is_first {
                     self.alpenglow(Alpenglow::FirstBatch(slot, &batch));
                 }
-                if !self.is_our_block(slot) {
+                if !self.producer.has_produced(slot) {
                     self.replay(Replay::Batch {
                         slot,
                         parent,
@@ -445,10 +445,6 @@ impl Node {
                 }
             }
         }
-    }
-
-    fn is_our_block(&self, slot: Slot) -> bool {
-        self.producer.has_produced(slot) && self.schedules.leaders.leader(slot) == Some(self.config.identity)
     }
 
     pub(crate) fn route_sync(&mut self, effect: sync::Effect) {

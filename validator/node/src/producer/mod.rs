@@ -73,8 +73,9 @@ pub(crate) struct BlockProducer {
     marked: Option<Slot>,
     /// Like `marked`, but it includes a mark that is still being written.
     marking: Option<Slot>,
-    /// Slots whose block was dumped, so that replay must handle them even if we were the leader.
-    disowned: BoundedMap<Slot, ()>,
+    /// The slots that this run has begun, unless their block was dumped. A block in any other of our leader slots comes
+    /// from another instance or an earlier run. When full, the oldest slot is forgotten.
+    produced: BoundedMap<Slot, ()>,
     pub(crate) batcher: Batcher,
     broadcast: Broadcast,
     early_end: EarlyEnd,
@@ -90,7 +91,7 @@ impl BlockProducer {
             led_before,
             marked: led_before,
             marking: led_before,
-            disowned: BoundedMap::new(SLOTS_MAX, Evict::Highest),
+            produced: BoundedMap::new(SLOTS_MAX, Evict::Lowest),
             batcher: Batcher::default(),
             broadcast: Broadcast::default(),
             early_end: EarlyEnd::default(),
@@ -136,9 +137,9 @@ impl BlockProducer {
         self.begun.max(self.led_before)
     }
 
-    /// Whether the block in one of our leader slots comes from this run, so that replay must ignore it.
+    /// Whether the slot's block comes from this run, so that replay must ignore it.
     pub(crate) fn has_produced(&self, slot: Slot) -> bool {
-        Some(slot) <= self.begun && Some(slot) > self.led_before && !self.disowned.contains_key(&slot)
+        self.produced.contains_key(&slot)
     }
 
     /// Why this node cannot produce a block in its leader slot, whatever consensus says.
@@ -192,10 +193,10 @@ impl BlockProducer {
             Input::Frozen(bank) => self.frozen(bank, view, out),
             Input::Complete => self.complete(view, pool, out),
             Input::LeaveToReplay(slot) => {
-                self.disowned.insert(slot, ());
+                self.produced.remove(&slot);
             }
             Input::Pruned => {
-                self.disowned.keep_from(&view.forks.root());
+                self.produced.keep_from(&view.forks.root());
                 self.abandon_if_orphaned(view, pool, out);
             }
             Input::Shredded {
@@ -271,6 +272,7 @@ impl BlockProducer {
 
         let leader = view.config.identity;
         self.begun = Some(slot);
+        self.produced.insert(slot, ());
         let bank = Box::new(Bank::child(&frozen.bank, slot, leader));
         let block = self.block.insert(WorkingBlock::new(view.now, bank));
         block.contents = Contents::after(frozen);
@@ -494,7 +496,7 @@ impl BlockProducer {
         if let Some(timed) = &block.timed
             && !has_block(view.forks, timed.outline.parent)
         {
-            self.disowned.insert(block.slot, ());
+            self.produced.remove(&block.slot);
             out.push(Effect::Orphaned(block.slot));
             return;
         }

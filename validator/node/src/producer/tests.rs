@@ -153,6 +153,18 @@ fn a_block_freezes_after_its_last_tick_and_its_shreds_wait_for_the_mark() {
 }
 
 #[test]
+fn a_leader_slot_that_this_run_skipped_is_left_to_replay() {
+    let mut bench = Bench::new();
+    assert_eq!(
+        [1, 2].map(|slot| bench.producer.has_produced(Slot::new(slot))),
+        [false, true]
+    );
+
+    bench.give(Input::LeaveToReplay(Slot::new(2)));
+    assert!(!bench.producer.has_produced(Slot::new(2)));
+}
+
+#[test]
 fn the_next_batch_is_shredded_as_soon_as_the_one_before_it_is_done() {
     let mut bench = Bench::new();
     let now = bench.fixture.now;

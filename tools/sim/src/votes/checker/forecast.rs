@@ -74,11 +74,7 @@ impl Forecast {
         for _ in 0..ROUNDS_MAX {
             self.gossip();
             quiet += 1;
-            let parents = self
-                .views
-                .iter()
-                .map(|view| self.parent_of_next_block(view))
-                .collect_set();
+            let parents = self.views.iter().map(|view| self.reset_block(view)).collect_set();
             for parent in parents {
                 let Some(block) = self.lead(parent) else { continue };
                 if self.vote() {
@@ -250,16 +246,6 @@ impl Forecast {
             self.deepest(view, last)
         } else {
             self.heaviest(view, last)
-        }
-    }
-
-    /// The slots of a validator that has changed its identity go to a temporary node. That one has no vote to keep it on
-    /// a fork, so it builds on the heaviest.
-    fn parent_of_next_block(&self, view: &View) -> BlockId {
-        if view.has_no_slots {
-            self.heaviest(view, view.root)
-        } else {
-            self.reset_block(view)
         }
     }
 

@@ -59,22 +59,17 @@ impl Checker {
     #[must_use]
     #[cfg(test)]
     pub(crate) fn halt_cause(&self) -> Option<HaltCause> {
-        self.halt(|_| None, |_, _| None, |_| false)
+        self.halt(|_| None, |_, _| None)
     }
 
     /// As [`Self::halt_cause`], but starts from the blocks and votes that each running node has received.
-    /// `stored_parent` looks up a slot's parent in a voter's ledger, and `has_no_slots` says whether a voter is missing
-    /// from the leader schedule.
+    /// `stored_parent` looks up a slot's parent in a voter's ledger.
     pub(crate) fn halt<'a>(
         &self,
         node: impl Fn(usize) -> Option<&'a Consensus>,
         stored_parent: impl Fn(usize, Slot) -> Option<Slot>,
-        has_no_slots: impl Fn(usize) -> bool,
     ) -> Option<HaltCause> {
-        let mut views = self.views(node, stored_parent);
-        for view in &mut views {
-            view.has_no_slots = has_no_slots(view.voter);
-        }
+        let views = self.views(node, stored_parent);
         let recovers = |wait_out| Forecast::new(self, views.clone(), wait_out).recovers();
         if recovers(WaitOut::Short) || self.dumped_common_fork(&views) {
             None
@@ -258,21 +253,6 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_that_has_not_landed_needs_a_leader_on_its_fork() {
-        // Voter 1 has the stake to draw voter 0 to its fork, but only voter 0's vote has landed.
-        let checker = cluster([28, 42, 0, 30], &[(1, 0), (2, 0)], &[(0, 2), (1, 1)]);
-        let recovers = |voter_without_slots| {
-            let mut views = checker.views(|_| None, |_, _| None);
-            for view in &mut views {
-                view.landed[1] = None;
-                view.has_no_slots = Some(view.voter) == voter_without_slots;
-            }
-            Forecast::new(&checker, views, WaitOut::All).recovers()
-        };
-        assert_eq!([None, Some(0), Some(1)].map(recovers), [true, true, false]);
-    }
-
-    #[test]
     fn a_silent_byzantine_vote_still_weighs_in_fork_choice() {
         let halt = |block| cluster([39, 29, 0, 32], &[(1, 0), (2, 0)], &[(0, 1), (1, 2), (3, block)]).halt_cause();
         assert_eq!([1, 2].map(halt), [None, Some(HaltCause::Divided)]);
@@ -318,7 +298,7 @@ mod tests {
                 .find(|entry| (entry.0, entry.1) == (voter, slot.get()))
                 .map(|entry| Slot::new(entry.2))
         };
-        cluster(stakes, &blocks, &[(0, 5), (1, 5), (2, 1)]).halt(|_| None, stored_parent, |_| false)
+        cluster(stakes, &blocks, &[(0, 5), (1, 5), (2, 1)]).halt(|_| None, stored_parent)
     }
 
     #[test]

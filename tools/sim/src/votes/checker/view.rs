@@ -24,8 +24,6 @@ pub(super) struct View {
     pub(super) confirmed: Option<BlockId>,
     /// A block for which it already holds a switch proof.
     pub(super) proven: Option<BlockId>,
-    /// Whether its identity is too new to be in the leader schedule.
-    pub(super) has_no_slots: bool,
 }
 
 impl Checker {

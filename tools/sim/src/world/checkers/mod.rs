@@ -16,7 +16,6 @@ use crate::votes::{
 };
 use crate::votor;
 use bundles::AtomicityChecker;
-use solana_signer::Signer as _;
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_node::{Event, RestartOrder};
 use sundog_runtime::genesis::GenesisConfig;
@@ -163,14 +162,9 @@ impl Checkers {
         let has_lied = !self.distrusted.is_empty() || hosts.iter().any(|host| !host.byzantine_slots().is_empty());
         if self.votor.is_none() && has_lied {
             let consensus = |voter: usize| hosts[voter].node.as_ref()?.tower_bft();
-            let has_no_slots = |voter: usize| {
-                let Host { identity, observed, .. } = &hosts[voter];
-                let stakes = observed.view.as_ref().map(|view| view.processed.current_epoch_stakes());
-                stakes.is_some_and(|stakes| stakes.of_node(&identity.pubkey()) == 0)
-            };
             watch.update(elapsed, || {
                 self.tower
-                    .halt(consensus, |voter, slot| hosts[voter].stored_parent(slot), has_no_slots)
+                    .halt(consensus, |voter, slot| hosts[voter].stored_parent(slot))
             });
         }
     }

@@ -429,6 +429,8 @@ impl TowerBft {
     }
 
     fn maintain(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        self.voting.republish_if_due(chain, out);
+
         // Broadcast our last block on this fork again if it is taking too long to propagate.
         if let Some(slot) = self.tower.resend(chain.now) {
             let mut shreds = chain.ledger.data_shreds(slot).unwrap_or_default();

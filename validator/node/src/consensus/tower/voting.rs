@@ -24,6 +24,9 @@ const LEADER_OFFSETS: [u64; 2] = [0, 2];
 const BROADCAST_RECIPIENTS_MAX: usize = 64;
 /// When every node gets our votes directly, gossip only makes up for lost ones. It carries the newest vote this often.
 const GOSSIP_EVERY: Duration = Duration::from_millis(200);
+/// Peers hardly ever pull from an unstaked identity, so its newest vote is pushed again this often. Otherwise a validator
+/// that has just changed its identity could wait for minutes until the cluster learns of a vote cast during a partition.
+const REPUBLISH_EVERY: Duration = Duration::from_secs(5);
 /// A vote this far behind the cluster's is not sent: it would be worthless by the time a leader had it, and a node
 /// that catches up would send one for every block. Its lockout applies all the same.
 const STALE_VOTE_SLOTS: u64 = 256;
@@ -40,6 +43,8 @@ pub(super) struct Voting {
     unpublished: Option<(Slot, VersionedTransaction)>,
     /// The earliest time at which gossip gets another vote.
     publish_at: Now,
+    /// The vote that gossip got last, and when, if our identity had no stake then.
+    published_unstaked: Option<(Now, Slot, VersionedTransaction)>,
 }
 
 impl Voting {
@@ -118,9 +123,21 @@ impl Voting {
             return;
         };
 
+        let stakes = chain.forks.root_bank().current_epoch_stakes();
+        let is_unstaked = stakes.of_node(&chain.config.identity) == 0;
+        self.published_unstaked = is_unstaked.then(|| (chain.now, slot, transaction.clone()));
+
         out.gossip(sundog_gossip::Input::PublishVote { transaction, slot });
         if chain.config.policies.votes.throttles_gossip && chain.cluster.peers.len() <= BROADCAST_RECIPIENTS_MAX {
             self.publish_at = chain.now.after(GOSSIP_EVERY);
+        }
+    }
+
+    pub(super) fn republish_if_due(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        let is_due = |(at, ..): &mut (Now, _, _)| chain.now.since(*at) >= REPUBLISH_EVERY;
+        if let Some((_, slot, transaction)) = self.published_unstaked.take_if(is_due) {
+            self.unpublished.get_or_insert((slot, transaction));
+            self.publish_if_due(chain, out);
         }
     }
 

@@ -4,13 +4,18 @@ use crate::{
     budget::{Charge, Purse},
     error::RpcError,
 };
+use base64::{
+    Engine as _,
+    engine::{Simd, general_purpose::PAD},
+};
 use bytes::Bytes;
 use serde::Serialize;
 use std::{
     collections::VecDeque,
     io,
-    sync::{Arc, Weak},
+    sync::{Arc, LazyLock, Weak},
 };
+use sundog_types::Pubkey;
 
 /// The longest piece, in bytes: long enough that writing one costs more than handing it over, short enough that memory
 /// is freed soon after it is sent.
@@ -21,6 +26,10 @@ const FIRST_BYTES: usize = 512;
 const MUST_BYTES: usize = 4 << 10;
 /// Shared texts of up to this many bytes are copied: a piece of their own would cost more.
 const COPIED_BYTES: usize = 1 << 10;
+/// The bytes that are encoded in base64 at a time. It is a multiple of three, so only the last part is padded.
+const BASE64_PART_BYTES: usize = 768;
+
+static BASE64: LazyLock<Simd> = LazyLock::new(|| Simd::standard(PAD));
 
 /// A finished text.
 #[derive(Clone, Debug, Default)]
@@ -157,6 +166,7 @@ impl Writer {
     ///
     /// # Errors
     /// If the text has become too long for the budget, or nobody waits for it any more.
+    #[inline]
     pub(crate) fn raw(&mut self, text: &str) -> Result<(), RpcError> {
         io::Write::write_all(self, text.as_bytes()).map_err(|_| RpcError::over_budget())
     }
@@ -179,6 +189,28 @@ impl Writer {
             true => RpcError::over_budget(),
             false => RpcError::internal(format!("Internal error: {error}")),
         })
+    }
+
+    /// Adds bytes as a base64 string. Unlike serde, this does not search the result for characters to escape.
+    ///
+    /// # Errors
+    /// Those of [`Self::raw`].
+    pub(crate) fn base64(&mut self, bytes: &[u8]) -> Result<(), RpcError> {
+        let mut encoded = [0; BASE64_PART_BYTES / 3 * 4];
+        self.raw("\"")?;
+        for part in bytes.chunks(BASE64_PART_BYTES) {
+            let length = BASE64.encode_slice(part, &mut encoded).expect("a part fits");
+            io::Write::write_all(self, &encoded[..length]).map_err(|_| RpcError::over_budget())?;
+        }
+        self.raw("\"")
+    }
+
+    /// Adds an address as a base58 string.
+    ///
+    /// # Errors
+    /// Those of [`Self::raw`].
+    pub(crate) fn address(&mut self, address: &Pubkey) -> Result<(), RpcError> {
+        io::Write::write_fmt(self, format_args!("\"{address}\"")).map_err(|_| RpcError::over_budget())
     }
 
     /// Adds the fields of an object, without the braces around them.
@@ -262,6 +294,21 @@ impl Writer {
         self.open = Vec::new();
     }
 
+    #[cold]
+    fn write_across_pieces(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        while !bytes.is_empty() {
+            let room = self.open.capacity() - self.open.len();
+            if room == 0 {
+                self.make_room()?;
+                continue;
+            }
+            let (now, later) = bytes.split_at(room.min(bytes.len()));
+            self.open.extend_from_slice(now);
+            bytes = later;
+        }
+        Ok(())
+    }
+
     /// Makes room for at least one byte more.
     fn make_room(&mut self) -> io::Result<()> {
         if self.must || self.open.len() >= PIECE_BYTES {
@@ -295,17 +342,13 @@ impl io::Write for Writer {
         self.write_all(bytes).map(|()| bytes.len())
     }
 
-    fn write_all(&mut self, mut bytes: &[u8]) -> io::Result<()> {
-        while !bytes.is_empty() {
-            let room = self.open.capacity() - self.open.len();
-            if room == 0 {
-                self.make_room()?;
-                continue;
-            }
-            let (now, later) = bytes.split_at(room.min(bytes.len()));
-            self.open.extend_from_slice(now);
-            bytes = later;
+    /// JSON is written a few bytes at a time, so the usual case is inlined.
+    #[inline]
+    fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if bytes.len() > self.open.capacity() - self.open.len() {
+            return self.write_across_pieces(bytes);
         }
+        self.open.extend_from_slice(bytes);
         Ok(())
     }
 

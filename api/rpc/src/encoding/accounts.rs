@@ -1,9 +1,9 @@
 //! Accounts as text.
 
 use super::{older, tokens::Token};
-use crate::{chain::BankView, error::RpcError, idl::registry};
+use crate::{chain::BankView, error::RpcError, idl::registry, text::Writer};
 use base64::{Engine, display::Base64Display, prelude::BASE64_STANDARD};
-use serde::{Serialize, Serializer, ser::SerializeStruct};
+use serde::{Serialize, Serializer};
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_account_decoder::{
     UiAccount, UiAccountData, UiAccountEncoding, UiDataSliceConfig,
@@ -29,6 +29,26 @@ impl Shown<'_> {
     /// For an account that was cut down to a slice of its data.
     pub(crate) fn with_space(self, space: usize) -> Self {
         Self { space, ..self }
+    }
+
+    /// Writes the same JSON as [`UiAccount`] has.
+    ///
+    /// # Errors
+    /// If it is too long for the budget.
+    pub(crate) fn write(&self, text: &mut Writer) -> Result<(), RpcError> {
+        text.raw(r#"{"lamports":"#)?;
+        text.json(&self.account.lamports())?;
+        text.raw(r#","data":"#)?;
+        self.data.write(text)?;
+        text.raw(r#","owner":"#)?;
+        text.address(self.account.owner())?;
+        text.raw(r#","executable":"#)?;
+        text.json(&self.account.executable())?;
+        text.raw(r#","rentEpoch":"#)?;
+        text.json(&self.account.rent_epoch())?;
+        text.raw(r#","space":"#)?;
+        text.json(&self.space)?;
+        text.raw("}")
     }
 }
 
@@ -59,29 +79,18 @@ impl Serialize for Base64<'_> {
     }
 }
 
-impl Serialize for Data<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Legacy(text) => text.serialize(serializer),
-            Self::Base58(text) => (text, UiAccountEncoding::Base58).serialize(serializer),
-            Self::Base64(data) => (Base64(data), UiAccountEncoding::Base64).serialize(serializer),
-            Self::Packed(data) => (Base64(data), UiAccountEncoding::Base64Zstd).serialize(serializer),
-            Self::Parsed(parsed) => parsed.serialize(serializer),
-        }
-    }
-}
-
-/// The same fields as in [`UiAccount`].
-impl Serialize for Shown<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut fields = serializer.serialize_struct("UiAccount", 6)?;
-        fields.serialize_field("lamports", &self.account.lamports())?;
-        fields.serialize_field("data", &self.data)?;
-        fields.serialize_field("owner", &Base58(self.account.owner()))?;
-        fields.serialize_field("executable", &self.account.executable())?;
-        fields.serialize_field("rentEpoch", &self.account.rent_epoch())?;
-        fields.serialize_field("space", &self.space)?;
-        fields.end()
+impl Data<'_> {
+    fn write(&self, text: &mut Writer) -> Result<(), RpcError> {
+        let (bytes, end) = match self {
+            Self::Legacy(data) => return text.json(data),
+            Self::Base58(data) => return text.json(&(data, UiAccountEncoding::Base58)),
+            Self::Parsed(parsed) => return text.json(parsed),
+            Self::Base64(data) => (*data, r#","base64"]"#),
+            Self::Packed(data) => (&data[..], r#","base64+zstd"]"#),
+        };
+        text.raw("[")?;
+        text.base64(bytes)?;
+        text.raw(end)
     }
 }
 
@@ -185,7 +194,39 @@ pub(crate) fn sliced(data: &[u8], slice: Option<UiDataSliceConfig>) -> &[u8] {
 
 #[cfg(test)]
 mod tests {
-    use super::compress;
+    use super::*;
+    use crate::budget::{Budget, Purse};
+    use std::sync::Arc;
+
+    #[test]
+    fn an_account_is_written_as_agaves_type_is() {
+        let wanted = Arc::new(());
+        // Around the length of one base64 part, and across several pieces of text.
+        for length in [0, 1, 2, 767, 768, 769, 200_000] {
+            let mut account = AccountSharedData::new(u64::MAX, 0, &Pubkey::new_from_array([7; 32]));
+            let bytes: Vec<u8> = (0..=250).cycle().take(length).collect();
+            account.set_data_from_slice(&bytes);
+            let base58 = || "2g".to_owned();
+            for data in [
+                Data::Base64(&bytes),
+                Data::Packed(bytes.clone()),
+                Data::Base58(base58()),
+                Data::Legacy(base58()),
+            ] {
+                let shown = Shown {
+                    account: &account,
+                    data,
+                    space: length,
+                };
+                let mut text = Writer::new(&Purse::new(&Budget::new(1 << 20)), Arc::downgrade(&wanted));
+                shown.write(&mut text).unwrap();
+                assert_eq!(
+                    text.finish().to_vec(),
+                    serde_json::to_vec(&UiAccount::from(shown)).unwrap()
+                );
+            }
+        }
+    }
 
     #[test]
     fn a_zstd_frame_has_agaves_header() {

@@ -5,7 +5,7 @@ use crate::{
     budget::Charge,
     chain::{BankView, Chain},
     commitment::Commitment,
-    encoding::accounts::{Base58, show_account, sliced},
+    encoding::accounts::{show_account, sliced},
     error::{self, RpcError},
     filters::Filters,
     params::{Params, bank_of, parse_addresses},
@@ -176,7 +176,7 @@ impl View {
             1
         };
         let _held = text.borrow(copies * account.1.data().len())?;
-        text.json(&show_account(bank, account, self.encoding, self.slice)?)
+        show_account(bank, account, self.encoding, self.slice)?.write(text)
     }
 
     fn write_at(self, text: &mut Writer, bank: &dyn BankView, address: &Pubkey) -> Result<(), RpcError> {
@@ -239,11 +239,13 @@ impl Found {
         text.list(accounts, |text, kept| {
             held.shrink(kept.cost());
             text.raw(r#"{"pubkey":"#)?;
-            text.json(&Base58(&kept.address))?;
+            text.address(&kept.address)?;
             text.raw(r#","account":"#)?;
             let account = (&kept.address, &kept.account);
             match kept.space {
-                Some(space) => text.json(&show_account(bank, account, view.encoding, None)?.with_space(space))?,
+                Some(space) => show_account(bank, account, view.encoding, None)?
+                    .with_space(space)
+                    .write(text)?,
                 None => view.write(text, bank, account)?,
             }
             text.raw("}")

@@ -231,8 +231,7 @@ impl<'a> Printer<'a> {
     fn account(&mut self, address: &Pubkey, account: &AccountSharedData) -> Result<(), RpcError> {
         let encoding = self.config.encoding.unwrap_or(UiAccountEncoding::JsonParsed);
         let _held = self.text.borrow(account.data().len())?;
-        self.text
-            .json(&show_account(self.bank, (address, account), encoding, None)?)
+        show_account(self.bank, (address, account), encoding, None)?.write(self.text)
     }
 
     fn separate(&mut self, index: usize) -> Result<(), RpcError> {

@@ -1,7 +1,7 @@
 //! What each RPC method, subscription, gRPC call and bulk command costs, and how that grows with the chain.
 //!
-//! Every target is filled through ordinary transactions, so any cluster with a faucet can take part. Each case then runs
-//! on all targets in turn, which makes the figures of one row comparable on a busy machine.
+//! A target without cheatcodes is filled through ordinary transactions, so any cluster with a faucet can take part. Each
+//! case then runs on all targets in turn, which makes the figures of one row comparable on a busy machine.
 
 mod cases;
 mod meter;
@@ -31,7 +31,7 @@ pub(crate) const STRETCH: Duration = Duration::from_millis(300);
   sundog bench api --binary ./earlier/sundog --validators 3
   sundog bench api --peer surfpool=http://127.0.0.1:8899,ws://127.0.0.1:8900,4711")]
 pub(crate) struct ApiArgs {
-    /// The accounts of each chain. Three quarters are token accounts. A million take a few minutes to create.
+    /// The accounts of each chain. Three quarters are token accounts. A million take about ten minutes to create.
     #[arg(long, value_name = "N", value_delimiter = ',', default_value = "20000,1000000")]
     #[arg(value_parser = clap::value_parser!(u64).range(ACCOUNTS_MIN..=10_000_000))]
     accounts: Vec<u64>,

@@ -3,7 +3,6 @@
 use super::target::TIMEOUT;
 use anyhow::{bail, ensure};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde_json::json;
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -19,8 +18,6 @@ const BLOCKHASH_USES: u64 = 64;
 const BLOCKHASH_TIME: Duration = Duration::from_secs(10);
 /// Transactions that are sent before the first must be confirmed.
 const IN_FLIGHT_MAX: usize = 1_024;
-/// Transactions in one request, whose body may have 50 KiB. Sent one by one, they would each get an instant block.
-const BATCH_MAX: usize = 28;
 /// More than a wallet needs to be exempt from rent.
 pub(super) const WALLET_LAMPORTS: u64 = 1_000_000;
 
@@ -73,18 +70,11 @@ impl Sender {
         transactions: &mut dyn Iterator<Item = Vec<Instruction>>,
     ) -> anyhow::Result<String> {
         let mut in_flight = Vec::new();
-        loop {
-            let mut batch = Vec::new();
-            for calls in transactions.take(BATCH_MAX) {
-                batch.push(self.sign(client, &calls)?);
-            }
-            if batch.is_empty() {
-                break;
-            }
-            if in_flight.len() >= IN_FLIGHT_MAX {
+        for calls in transactions {
+            if in_flight.len() == IN_FLIGHT_MAX {
                 confirm(client, &std::mem::take(&mut in_flight))?;
             }
-            in_flight.extend(send_batch(client, &batch)?);
+            in_flight.push(send(client, &self.sign(client, &calls)?, Preflight::Skip)?);
         }
         confirm(client, &in_flight)?;
         Ok(in_flight.pop().unwrap_or_default())
@@ -93,17 +83,6 @@ impl Sender {
 
 pub(super) fn send(client: &Client, signed: &VersionedTransaction, preflight: Preflight) -> anyhow::Result<String> {
     Ok(client.send_transaction(&bincode::serialize(signed)?, preflight, None)?)
-}
-
-/// Sends transactions in one request, without preflight, and returns their signatures.
-fn send_batch(client: &Client, batch: &[VersionedTransaction]) -> anyhow::Result<Vec<String>> {
-    let mut params = Vec::new();
-    for signed in batch {
-        params.push(json!([base64(signed)?, {"encoding": "base64", "skipPreflight": true}]));
-    }
-    let are_accepted = client.call_each("sendTransaction", &params)?;
-    ensure!(are_accepted == vec![true; batch.len()], "it refused a transaction");
-    Ok(batch.iter().map(|signed| signed.signatures[0].to_string()).collect())
 }
 
 /// Sends a transaction with preflight, and waits until it is confirmed.

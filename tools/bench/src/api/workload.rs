@@ -4,8 +4,8 @@ use super::{
     sender::{self, Sender, WALLET_LAMPORTS},
     target::Target,
 };
-use anyhow::Context as _;
-use serde_json::json;
+use anyhow::{Context as _, ensure};
+use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use solana_instruction::Instruction;
 use solana_sdk_ids::system_program;
@@ -44,6 +44,10 @@ pub(super) const HOLDERS: u64 = 25;
 /// What fits into one transaction.
 const CREATIONS_AT_ONCE: usize = 5;
 const TRANSFERS_AT_ONCE: usize = 18;
+/// What fits into a request of 50 KiB.
+const WRITES_AT_ONCE: usize = 80;
+/// On a localnet, transactions create this many wallets and their token accounts, and cheatcodes write the rest.
+const WALLETS_SENT_MAX: u64 = 5_000;
 const COMPUTE_UNITS: u32 = 40_000;
 /// A chain that needs longer for a block gets several transfers in each, or its history would take hours.
 const SLOW_BLOCK: Duration = Duration::from_millis(200);
@@ -51,6 +55,8 @@ const SLOW_BLOCK: Duration = Duration::from_millis(200);
 pub(super) struct Workload {
     pub(super) sender: Sender,
     pub(super) accounts: u64,
+    /// How many of the wallets were created by transactions. They are the last ones.
+    pub(super) wallets_sent: u64,
     /// The mint of three quarters of the accounts.
     pub(super) common_mint: Pubkey,
     /// The mint of the payer's [`FEW`] token accounts.
@@ -77,6 +83,7 @@ impl Workload {
         let mut workload = Self {
             sender,
             accounts,
+            wallets_sent: 0,
             common_mint: seeded(&payer, "common", &TOKEN),
             rare_mint: seeded(&payer, "rare", &TOKEN),
             delegate: derived(&payer, "delegate", 0),
@@ -88,11 +95,16 @@ impl Workload {
         };
 
         workload.create_fixed_accounts(client)?;
-        let mut written = 0;
-        if target.is_peer() && client.call("surfnet_getSurfnetInfo", &json!([])).is_ok() {
-            written = accounts / 4 - CREATIONS_AT_ONCE as u64;
-            workload.write_growing_accounts(client, written)?;
-        }
+        let sent = if !target.is_peer() {
+            WALLETS_SENT_MAX
+        } else if client.call("surfnet_getSurfnetInfo", &json!([])).is_ok() {
+            CREATIONS_AT_ONCE as u64
+        } else {
+            u64::MAX
+        };
+        workload.wallets_sent = sent.min(accounts / 4);
+        let written = accounts / 4 - workload.wallets_sent;
+        workload.write_growing_accounts(client, written)?;
         workload.create_growing_accounts(client, written)?;
         workload.create_history(client, transfers)?;
         Ok(workload)
@@ -146,17 +158,15 @@ impl Workload {
         Ok(())
     }
 
-    /// Writes some wallets, and three token accounts for each, with a cheatcode. Surfpool profiles every instruction
-    /// of a transaction, so it would take many minutes to create them.
+    /// Writes some wallets, and three token accounts for each, with a cheatcode. A server with cheatcodes profiles every
+    /// instruction of a transaction, so it would take many minutes to create them.
     fn write_growing_accounts(&self, client: &Client, wallets: u64) -> anyhow::Result<()> {
-        let write = |address: Pubkey, fields| client.call("surfnet_setAccount", &json!([address.to_string(), fields]));
-        for number in 0..wallets {
-            write(self.address("wallet", number), json!({"lamports": WALLET_LAMPORTS}))?;
-        }
+        let wallet = |number| json!([self.address("wallet", number).to_string(), {"lamports": WALLET_LAMPORTS}]);
+        write_numbered(client, wallets, &wallet)?;
 
-        for number in 0..3 * wallets {
+        write_numbered(client, 3 * wallets, &|number| {
             let mut data = [0; TOKEN_ACCOUNT_BYTES];
-            let mut account = StateWithExtensionsMut::<Account>::unpack_uninitialized(&mut data)?;
+            let mut account = StateWithExtensionsMut::<Account>::unpack_uninitialized(&mut data).expect("it is empty");
             account.base.mint = self.common_mint;
             account.base.owner = self.address("wallet", number);
             account.base.state = AccountState::Initialized;
@@ -164,9 +174,8 @@ impl Workload {
 
             let lamports = minimum_lamports(data.len());
             let fields = json!({"lamports": lamports, "owner": TOKEN.to_string(), "data": to_hex(data)});
-            write(self.token_account(number), fields)?;
-        }
-        Ok(())
+            json!([self.token_account(number).to_string(), fields])
+        })
     }
 
     /// Creates the accounts that follow those of `written` wallets.
@@ -232,6 +241,16 @@ impl Workload {
         self.old_slot = slot_of(client, &self.history[0])?;
         Ok(())
     }
+}
+
+/// Calls `surfnet_setAccount` with the parameters for each number below `count`.
+fn write_numbered(client: &Client, count: u64, params: &dyn Fn(u64) -> Value) -> anyhow::Result<()> {
+    for first in (0..count).step_by(WRITES_AT_ONCE) {
+        let batch: Vec<Value> = (first..count).take(WRITES_AT_ONCE).map(params).collect();
+        let are_written = client.call_each("surfnet_setAccount", &batch)?;
+        ensure!(are_written == vec![true; batch.len()], "it refused to write an account");
+    }
+    Ok(())
 }
 
 /// The instruction that creates the account at [`seeded`], without another signature than the payer's.

@@ -96,7 +96,7 @@ fn addresses() -> Vec<Case> {
         Case::call(
             "getSignaturesForAddress",
             "a quiet address",
-            |chain| json!([chain.address("wallet", 0).to_string(), confirmed()]),
+            |chain| json!([chain.address("wallet", chain.accounts / 4 - 1).to_string(), confirmed()]),
             |result| length(result) == 1,
         ),
         Case::call(

@@ -220,7 +220,7 @@ fn replay(
         };
         runtime.block_on(async { tokio::time::timeout(TIMEOUT, read).await? })
     })?;
-    Ok(cost.per(1_000, session.workload.accounts as usize / 4))
+    Ok(cost.per(1_000, session.workload.wallets_sent as usize))
 }
 
 /// The cost of a transfer that a stream reports from its shreds.

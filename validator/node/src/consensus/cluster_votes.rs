@@ -7,7 +7,10 @@
 use super::chain_view::ChainView;
 use crate::replay::bank_forks::BankForks;
 use std::{collections::BTreeMap, time::Duration};
-use sundog_types::{Now, Pubkey, Slot, StakeThreshold, schedule::LEADER_WINDOW_SLOTS};
+use sundog_types::{
+    Now, Pubkey, Slot, StakeThreshold,
+    schedule::{LEADER_WINDOW_SLOTS, Leaders},
+};
 
 /// A node is behind when more than a third of the stake votes this far beyond its highest replayed block.
 const BEHIND_SLOTS: u64 = 32;
@@ -60,6 +63,8 @@ pub(crate) struct ClusterVotes {
     pub(crate) highest_seen: Slot,
     /// Under Alpenglow, the highest slot with a finalization certificate, whether or not this node has its block.
     pub(super) finalized: Slot,
+    /// Under Alpenglow, the highest slot that a temporary node has heard of, without any proof.
+    pub(super) claimed: Slot,
     /// Under Alpenglow, when a peer last sent a vote or a certificate, even one that was of no use.
     pub(super) last_message: Option<Now>,
     /// The highest slot of each staked vote account's votes of any kind, until `first_voted` is known.
@@ -94,9 +99,21 @@ impl ClusterVotes {
 
     /// The highest slot that an honest validator has provably voted for. A node that has missed a key rotation cannot
     /// attribute the new identity's votes, but it can still verify certificates.
-    pub(crate) fn proven_tip(&self, forks: &BankForks) -> Slot {
+    fn proven_tip(&self, forks: &BankForks) -> Slot {
         let voted = self.reached_by(StakeThreshold::OverOneThird, forks).unwrap_or_default();
         voted.max(self.finalized)
+    }
+
+    /// The slot that bulk sync tries to reach. A temporary node that starts epochs behind can verify no certificate, and
+    /// may know under a third of the voters. The cluster may be waiting for its blocks, so it follows a mere claim. What
+    /// it fetches is verified all the same.
+    pub(crate) fn sync_target(&self, forks: &BankForks, leaders: &Leaders) -> Slot {
+        let proven = self.proven_tip(forks);
+        if self.claimed >= leaders.known_end() {
+            self.claimed.max(proven)
+        } else {
+            proven
+        }
     }
 
     /// Like [`Self::reached_by`], but ignores the votes of one account.

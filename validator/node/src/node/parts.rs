@@ -369,7 +369,7 @@ impl Node {
         let forks = self.replayer.forks();
         let position = SyncPosition {
             tip: self.tip().max(forks.root()),
-            voted: self.consensus.votes().proven_tip(forks),
+            voted: self.consensus.votes().sync_target(forks, &self.schedules.leaders),
             lag: self.consensus.lag(chain_view!(self)),
             retained: self.storage.retention.from(),
         };

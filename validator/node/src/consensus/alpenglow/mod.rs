@@ -381,6 +381,10 @@ impl Alpenglow {
         if let Message::Vote(vote, _) = message {
             self.note_vote(from, vote, chain);
         }
+        let ranks = ranks_of_slot_or_root(&self.votor, message.slot(), chain);
+        if ranks.is_some_and(|ranks| transport::is_temporary_node(ranks, chain)) {
+            self.votes.claimed = self.votes.claimed.max(message.slot());
+        }
         self.transport.enqueue(from, message, &self.votor, chain)
     }
 

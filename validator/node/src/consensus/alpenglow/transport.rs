@@ -117,9 +117,8 @@ impl Transport {
     /// That node learns the new identity from a block. If there is no other validator, only the new identity can tell it
     /// of that block. A certificate proves itself, whoever sends it.
     fn may_be_successor(&self, from: &Pubkey, message: &Message, ranks: &Ranks, chain: &ChainView<'_>) -> bool {
-        let is_temporary = chain.config.voter.is_none() && ranks.of_node(&chain.config.identity).is_some();
         let has_room = self.senders.contains_key(from) || self.senders.len() < ranks.members().len() + UNRANKED_MAX;
-        is_temporary && has_room && matches!(message, Message::Certificate(_))
+        is_temporary_node(ranks, chain) && has_room && matches!(message, Message::Certificate(_))
     }
 
     pub(super) fn enqueue(
@@ -312,6 +311,11 @@ impl Transport {
         self.recipients = recipients;
         self.senders.retain(|node, _| is_ranked(node));
     }
+}
+
+/// Whether this node has a validator's identity, but no vote account.
+pub(super) fn is_temporary_node(ranks: &Ranks, chain: &ChainView<'_>) -> bool {
+    chain.config.voter.is_none() && ranks.of_node(&chain.config.identity).is_some()
 }
 
 /// The stake behind one vote.

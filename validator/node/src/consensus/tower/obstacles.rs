@@ -117,7 +117,7 @@ impl TowerBft {
     fn bad_block(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Option<Obstacle> {
         if let Some(slot) = self.duplicates.first_duplicate(chain.confirmed) {
             let what = format!(
-                "has seen duplicate blocks for slot {}, and neither is duplicate-confirmed",
+                "has seen duplicate blocks for slot {}, and neither is confirmed",
                 timeline.rpc_slot(slot)
             );
             return Some(Obstacle::observed(Cause::DuplicateBlock, what));

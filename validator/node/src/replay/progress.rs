@@ -80,6 +80,16 @@ pub(crate) struct Replaying {
 }
 
 impl Replaying {
+    /// A block whose job has the bank.
+    #[cfg(test)]
+    pub(crate) fn running(parent: Slot) -> Self {
+        Self {
+            parent,
+            stage: Stage::Running,
+            ..Self::default()
+        }
+    }
+
     pub(crate) const fn is_running(&self) -> bool {
         matches!(self.stage, Stage::Running)
     }

@@ -1,6 +1,7 @@
 //! Both protocols, without a node.
 
 mod alpenglow;
+mod late_leader;
 
 use super::{chain_view::ConsensusInit, ports::Effect, *};
 use crate::{

@@ -326,12 +326,6 @@ fn a_validator_without_leader_slots_draws_the_cluster_to_its_fork() {
     }
 }
 
-/// The cluster halts 60 slots above a small validator that has stored the wrong version of a duplicate block.
-#[test]
-fn a_node_on_a_dead_duplicate_rejoins_a_cluster_that_waits_for_it() {
-    assert_eq!(stress::run(&stress::draw_all_faults(140_255, false)).violations, []);
-}
-
 /// The temporary node starts six epochs behind, and hears only skip votes, from a quarter of the stake that it knows.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]

@@ -48,15 +48,13 @@ use hash_mismatch::MismatchDetector;
 use last_decision::LastDecision;
 use optimistic_verifier::OptimisticConfirmationVerifier;
 use progress_map::ProgressMap;
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 use sundog_types::{Effects, Hash, Machine, Now, Pubkey, Slot, schedule::LEADER_WINDOW_SLOTS, sign::Sign};
 use voting::Voting;
 
 /// A node is *stranded* if it trails the duplicate-confirmed fork by this many slots. With a smaller gap, it is most
 /// likely still repairing that fork. This must be less than the number of votes that are kept of each voter.
 const STRANDED_SLOTS: u64 = 32;
-/// The gap does not grow while the cluster is halted. Then a node is stranded once repair has had this long.
-const STRANDED_TIME: Duration = Duration::from_secs(10);
 
 /// Tower BFT for one node.
 pub struct Consensus {
@@ -64,8 +62,6 @@ pub struct Consensus {
     progress: ProgressMap,
     commitment: Commitment,
     gossip_votes: LatestGossipVotes,
-    /// The latest slot that gossip votes have duplicate-confirmed, and when they did.
-    latest_confirmation: Option<(Slot, Now)>,
     duplicates: DuplicateSlotsTracker,
     mismatch: MismatchDetector,
     voting: Voting,
@@ -74,6 +70,8 @@ pub struct Consensus {
     optimistic_verifier: OptimisticConfirmationVerifier,
     /// See [`Self::keep_lockouts_short`].
     keeps_lockouts_short: bool,
+    /// See [`Self::act_as_temporary_node`].
+    is_temporary: bool,
     metrics: Metrics,
 }
 
@@ -98,7 +96,6 @@ impl Consensus {
             progress: ProgressMap::new(root),
             commitment: Commitment::new(root_slot),
             gossip_votes: LatestGossipVotes::default(),
-            latest_confirmation: None,
             duplicates: DuplicateSlotsTracker::default(),
             mismatch: MismatchDetector::default(),
             voting: Voting::new(&config, vote_account, root_fork, saved, signer),
@@ -106,6 +103,7 @@ impl Consensus {
             commitment_cache: BlockCommitmentCache::new(root_slot),
             optimistic_verifier: OptimisticConfirmationVerifier::default(),
             keeps_lockouts_short: false,
+            is_temporary: false,
             metrics: Metrics::default(),
         }
     }
@@ -114,6 +112,12 @@ impl Consensus {
     /// then locks us out for at most 32 slots instead of 256 (protocol/banks.md#the-reserve).
     pub const fn keep_lockouts_short(&mut self, is_on: bool) {
         self.keeps_lockouts_short = is_on;
+    }
+
+    /// Makes a node without a vote account lead for the validator whose slots the schedule gives to its identity
+    /// (protocol/tower.md#held-back).
+    pub fn act_as_temporary_node(&mut self) {
+        self.is_temporary = self.voting.vote_account().is_none();
     }
 
     /// The machine's counters.
@@ -213,21 +217,17 @@ impl Consensus {
     /// block, and `leader` is the identity that signed it.
     ///
     /// A leader votes for its own block without an ID, so the other voters may fall short of a third. An honest leader
-    /// signs only one block, so a node that is stranded below the confirmed fork counts that vote for the stored
+    /// signs only one block, so a node that is stranded far below the confirmed fork counts that vote for the stored
     /// block (protocol/tower.md#duplicates).
     #[must_use]
     pub fn duplicate_confirmed_version_of_stored(
         &self,
-        now: Now,
         slot: Slot,
         leader: &Pubkey,
         stored_id: Hash,
     ) -> Option<(Hash, Option<Hash>)> {
         let (hash, named_id) = self.duplicate_confirmed_version(slot)?;
-        let is_halted = self
-            .latest_confirmation
-            .is_some_and(|(_, at)| now.since(at) >= STRANDED_TIME);
-        if named_id.is_some() || !(is_halted || self.is_stranded_below(slot)) {
+        if named_id.is_some() || !self.is_stranded_below(slot) {
             return Some((hash, named_id));
         }
 

@@ -141,11 +141,6 @@ impl Consensus {
             self.gossip_votes.record(voter, block);
         }
 
-        let is_latest = self.latest_confirmation.is_none_or(|(latest, _)| slot > latest);
-        if is_latest && self.commitment.level(slot, block.1) >= Level::Duplicate {
-            self.latest_confirmation = Some((slot, now));
-        }
-
         // Gossip votes carry no weight in fork choice, so only a few of them can change our decision.
         let has_propagated = self.progress.update_propagation(slot, &voter, &self.commitment);
         let has_confirmed = self.check_slot_agrees_with_cluster(block, out);
@@ -158,7 +153,7 @@ impl Consensus {
     /// Whether this is a temporary node, to whose identity the epoch of `slot` gives the leader slots of `voter`.
     fn fills_slots_of(&self, voter: &Pubkey, slot: Slot) -> bool {
         let account = self.commitment.electorate(slot).by_vote_account.get(voter);
-        self.voting.vote_account().is_none() && account.is_some_and(|account| account.node == self.voting.identity())
+        self.is_temporary && account.is_some_and(|account| account.node == self.voting.identity())
     }
 
     /// The vote account whose leader slots we fill in the epoch of `slot`.
@@ -169,7 +164,7 @@ impl Consensus {
 
     /// The latest vote of the validator whose leader slots we fill, if its block is above the root.
     fn followed_vote(&self) -> Option<BlockKey> {
-        if self.voting.vote_account().is_some() {
+        if !self.is_temporary {
             return None;
         }
 

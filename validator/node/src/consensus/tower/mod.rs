@@ -61,7 +61,8 @@ pub(crate) struct TowerBft {
 impl TowerBft {
     /// Restores the tower. Also returns the slot of its last vote.
     pub(crate) fn restore(init: &ConsensusInit<'_>) -> Result<(Self, Option<Slot>), SavedError> {
-        let restored = start::restore(init)?;
+        let mut restored = start::restore(init)?;
+        restored.tower.act_as_temporary_node();
         let this = Self {
             tower: restored.tower,
             leader: Leader::new(init.root.slot()),

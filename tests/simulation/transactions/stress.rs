@@ -332,3 +332,9 @@ fn a_validator_without_leader_slots_draws_the_cluster_to_its_fork() {
 fn a_temporary_node_catches_up_with_a_cluster_that_waits_for_its_blocks() {
     assert_eq!(stress::run(&stress::draw_all_faults(141_275, true)).violations, []);
 }
+
+/// The cluster halts 60 slots above a small validator that has stored the wrong version of a duplicate block.
+#[test]
+fn a_node_on_a_dead_duplicate_rejoins_a_cluster_that_waits_for_it() {
+    assert_eq!(stress::run(&stress::draw_all_faults(140_255, false)).violations, []);
+}

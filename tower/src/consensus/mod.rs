@@ -48,13 +48,15 @@ use hash_mismatch::MismatchDetector;
 use last_decision::LastDecision;
 use optimistic_verifier::OptimisticConfirmationVerifier;
 use progress_map::ProgressMap;
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_types::{Effects, Hash, Machine, Now, Pubkey, Slot, schedule::LEADER_WINDOW_SLOTS, sign::Sign};
 use voting::Voting;
 
 /// A node is *stranded* if it trails the duplicate-confirmed fork by this many slots. With a smaller gap, it is most
 /// likely still repairing that fork. This must be less than the number of votes that are kept of each voter.
 const STRANDED_SLOTS: u64 = 32;
+/// The gap does not grow while the cluster is halted. Then a node is stranded once repair has had this long.
+const STRANDED_TIME: Duration = Duration::from_secs(10);
 
 /// Tower BFT for one node.
 pub struct Consensus {
@@ -62,6 +64,8 @@ pub struct Consensus {
     progress: ProgressMap,
     commitment: Commitment,
     gossip_votes: LatestGossipVotes,
+    /// The latest slot that gossip votes have duplicate-confirmed, and when they did.
+    latest_confirmation: Option<(Slot, Now)>,
     duplicates: DuplicateSlotsTracker,
     mismatch: MismatchDetector,
     voting: Voting,
@@ -96,6 +100,7 @@ impl Consensus {
             progress: ProgressMap::new(root),
             commitment: Commitment::new(root_slot),
             gossip_votes: LatestGossipVotes::default(),
+            latest_confirmation: None,
             duplicates: DuplicateSlotsTracker::default(),
             mismatch: MismatchDetector::default(),
             voting: Voting::new(&config, vote_account, root_fork, saved, signer),
@@ -217,17 +222,21 @@ impl Consensus {
     /// block, and `leader` is the identity that signed it.
     ///
     /// A leader votes for its own block without an ID, so the other voters may fall short of a third. An honest leader
-    /// signs only one block, so a node that is stranded far below the confirmed fork counts that vote for the stored
+    /// signs only one block, so a node that is stranded below the confirmed fork counts that vote for the stored
     /// block (protocol/tower.md#duplicates).
     #[must_use]
     pub fn duplicate_confirmed_version_of_stored(
         &self,
+        now: Now,
         slot: Slot,
         leader: &Pubkey,
         stored_id: Hash,
     ) -> Option<(Hash, Option<Hash>)> {
         let (hash, named_id) = self.duplicate_confirmed_version(slot)?;
-        if named_id.is_some() || !self.is_stranded_below(slot) {
+        let is_halted = self
+            .latest_confirmation
+            .is_some_and(|(_, at)| now.since(at) >= STRANDED_TIME);
+        if named_id.is_some() || !(is_halted || self.is_stranded_below(slot)) {
             return Some((hash, named_id));
         }
 

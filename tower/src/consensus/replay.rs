@@ -141,6 +141,11 @@ impl Consensus {
             self.gossip_votes.record(voter, block);
         }
 
+        let is_latest = self.latest_confirmation.is_none_or(|(latest, _)| slot > latest);
+        if is_latest && self.commitment.level(slot, block.1) >= Level::Duplicate {
+            self.latest_confirmation = Some((slot, now));
+        }
+
         // Gossip votes carry no weight in fork choice, so only a few of them can change our decision.
         let has_propagated = self.progress.update_propagation(slot, &voter, &self.commitment);
         let has_confirmed = self.check_slot_agrees_with_cluster(block, out);

@@ -2,10 +2,7 @@
 
 use super::samples::{OTHER_HASH, T0, account, block, key, signer, slot};
 use super::*;
-use std::{
-    panic::{AssertUnwindSafe, catch_unwind},
-    time::Duration,
-};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// A machine that has replayed three blocks, and is saving its vote for the first.
 fn machine() -> Consensus {
@@ -70,6 +67,10 @@ fn vote(voter: u8, number: u64, block_id: Hash) -> Input {
 /// The block ID of slot [`LATER`], if we have stored a block of `leader` for it and then get these inputs. Validators 2
 /// (51%) and 3 (1%) and we (10%) vote for it and for slot 4, but validator 2 names no ID.
 fn chosen_id(leader: u8, inputs: &[Input]) -> Option<Hash> {
+    chosen_id_at(T0, leader, inputs)
+}
+
+fn chosen_id_at(now: Now, leader: u8, inputs: &[Input]) -> Option<Hash> {
     let mut machine = machine();
     let votes = [4, LATER].map(|at| {
         [
@@ -82,7 +83,7 @@ fn chosen_id(leader: u8, inputs: &[Input]) -> Option<Hash> {
         machine.handle(T0, input.clone(), &mut Vec::new());
     }
     machine
-        .duplicate_confirmed_version_of_stored(slot(LATER), &account(leader), STORED_ID)
+        .duplicate_confirmed_version_of_stored(now, slot(LATER), &account(leader), STORED_ID)
         .expect("62% voted for it")
         .1
 }
@@ -108,6 +109,13 @@ fn a_leaders_vote_implies_no_block_id_for_a_duplicate_or_replayed_slot() {
 #[test]
 fn a_node_that_follows_the_confirmed_fork_infers_no_block_id() {
     assert_eq!(chosen_id(2, &[Input::Frozen(block(4, 3))]), None);
+}
+
+#[test]
+fn a_node_that_is_stuck_just_below_a_halted_cluster_infers_the_block_id() {
+    let replayed = [Input::Frozen(block(4, 3))];
+    assert_eq!(chosen_id_at(T0.after(STRANDED_TIME / 2), 2, &replayed), None);
+    assert_eq!(chosen_id_at(T0.after(STRANDED_TIME), 2, &replayed), Some(STORED_ID));
 }
 
 #[test]

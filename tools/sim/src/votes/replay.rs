@@ -208,7 +208,7 @@ impl SlotStates for Known<'_> {
         let stored = &self.chain[stored];
         let leader = self.world.keys[self.world.hosts[stored.notes.leader].validator].pubkey();
         self.machine
-            .duplicate_confirmed_version_of_stored(slot, &leader, content(stored.hash))
+            .duplicate_confirmed_version_of_stored(self.world.engine.now(), slot, &leader, content(stored.hash))
     }
 
     fn is_duplicate_confirmed(&self, slot: Slot, hash: Hash) -> bool {

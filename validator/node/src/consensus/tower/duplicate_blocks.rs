@@ -46,9 +46,10 @@ impl SlotStates for LocalState<'_> {
 
     fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
         match (self.chain.leaders.leader(slot), self.chain.last_merkle_root(slot)) {
-            (Some(leader), Some(stored_id)) => self
-                .tower
-                .duplicate_confirmed_version_of_stored(slot, &leader, stored_id),
+            (Some(leader), Some(stored_id)) => {
+                self.tower
+                    .duplicate_confirmed_version_of_stored(self.chain.now, slot, &leader, stored_id)
+            }
             _ => self.tower.duplicate_confirmed_version(slot),
         }
     }

@@ -1,4 +1,4 @@
-# Four validators. Needs Kubernetes 1.28 or later, and the secret `sundog` with keys and genesis: see docs/guides/many-hosts.md.
+# Four validators. Needs Kubernetes 1.28 or later, and the secret `sundog` with keys and genesis: see deploy/README.md.
 apiVersion: v1
 kind: Service
 metadata:

@@ -88,7 +88,7 @@ export interface Account {
 
 /** The fields of an account to change. The others keep their values. */
 export interface AccountUpdate {
-  /** 0 removes the account. A new account needs lamports. */
+  /** 0 removes the account. A new account defaults to the rent-exempt minimum. */
   lamports?: U64;
   /** Replaces all of the data. */
   data?: Uint8Array;

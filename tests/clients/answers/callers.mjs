@@ -1,4 +1,4 @@
-// How the first node of a localnet bears many callers: times and memory for docs/reference/performance.md.
+// How the first node of a localnet bears many callers: times and memory for tools/bench/README.md.
 //
 //     node tests/clients/answers/callers.mjs localnet/cluster.json
 

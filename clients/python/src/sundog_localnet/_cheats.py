@@ -59,7 +59,7 @@ class Cheatcodes(ABC):
     ) -> None:
         """Creates, changes or removes an account. Fields that are left out keep their values.
 
-        lamports: 0 removes the account. A new account needs lamports.
+        lamports: 0 removes the account. A new account defaults to the rent-exempt minimum.
         data: replaces all of the data.
         owner: for a new account, the system program by default.
         """

@@ -150,8 +150,7 @@ pub struct StartArgs {
     /// until stopped.
     #[arg(long)]
     pub(crate) seconds: Option<u64>,
-    /// How long `start` waits for all nodes to be ready. Default: 60. Without a command, it acts as `start`, but only
-    /// warns if a running localnet lacks the given flags.
+    /// How long `start` waits for all nodes to be ready. Default: 60. Without a command, it acts as `start`.
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60", conflicts_with = "seconds")]
     pub wait: Option<u64>,
     /// Another process is waiting for this localnet and reads only its warnings and errors.

@@ -23,8 +23,7 @@ pub(crate) enum CloseReason {
 }
 
 impl CloseReason {
-    /// The code on the wire, for Turbine (protocol/turbine.md#transport) and for transactions
-    /// (protocol/gulfstream.md#tpu).
+    /// The code on the wire, for Turbine and for transactions (protocol/turbine.md#connections).
     #[must_use]
     pub(crate) const fn code(self, protocol: Protocol) -> u32 {
         match (protocol, self) {

@@ -338,3 +338,9 @@ fn a_temporary_node_catches_up_with_a_cluster_that_waits_for_its_blocks() {
 fn a_node_on_a_dead_duplicate_rejoins_a_cluster_that_waits_for_it() {
     assert_eq!(stress::run(&stress::draw_all_faults(140_255, false)).violations, []);
 }
+
+/// Four fifths of the stake is 30 times slower, and needs five slots for a block that took a sixth of one.
+#[test]
+fn a_fast_validator_does_not_skip_a_leader_that_is_replaying_a_moderate_block() {
+    passes(&Plan::draw(163_116));
+}

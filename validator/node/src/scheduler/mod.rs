@@ -161,11 +161,9 @@ impl Scheduler {
         !self.turns.has_transactions && work.requested_units <= LIGHT_UNITS_MAX
     }
 
-    /// Whether a block with over half a slot of work is still waiting for the followers' votes.
+    /// Whether the next leader may still be replaying an unconfirmed block when its window has passed.
     pub(crate) fn are_followers_busy(&self, now: Now, confirmed: Slot, slot_time: Duration) -> bool {
-        self.debt
-            .unconfirmed(now, confirmed, slot_time)
-            .any(|(_, took)| took > slot_time / 2)
+        self.debt.may_outlast_window(now, confirmed, slot_time)
     }
 
     /// Notes that a batch from this queue is being executed.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use sundog_types::{
     Now, Slot,
     bounded::{BoundedMap, Evict},
+    schedule::LEADER_WINDOW_SLOTS,
 };
 
 /// The most blocks whose work is counted. When full, the oldest is forgotten.
@@ -38,12 +39,7 @@ impl ReplayDebt {
     }
 
     /// The blocks that are still waited for, with the time that their work took here.
-    pub(crate) fn unconfirmed(
-        &self,
-        now: Now,
-        confirmed: Slot,
-        slot_time: Duration,
-    ) -> impl Iterator<Item = (Slot, Duration)> {
+    fn unconfirmed(&self, now: Now, confirmed: Slot, slot_time: Duration) -> impl Iterator<Item = (Slot, Duration)> {
         // The followers replay one block after the other.
         let mut replayed_by = Now::default();
         self.blocks
@@ -53,6 +49,13 @@ impl ReplayDebt {
                 let has_expired = now.reached(replayed_by.after(slot_time * VOTING_SLOTS));
                 (!has_expired).then_some((*slot, *took))
             })
+    }
+
+    /// Whether the slowest followers would need more than a leader window for one of those blocks.
+    pub(crate) fn may_outlast_window(&self, now: Now, confirmed: Slot, slot_time: Duration) -> bool {
+        let window = slot_time * LEADER_WINDOW_SLOTS as u32;
+        self.unconfirmed(now, confirmed, slot_time)
+            .any(|(_, took)| took * SLOWDOWN_MAX > window)
     }
 
     /// Whether a leader that builds on `parent` must wait for the followers before it adds more work.

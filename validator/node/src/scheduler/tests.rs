@@ -187,6 +187,19 @@ fn the_wait_for_a_block_begins_when_the_followers_could_have_replayed_the_one_be
 }
 
 #[test]
+fn followers_count_as_busy_with_a_block_that_could_take_them_a_leader_window() {
+    let is_busy = |work_ms, confirmed| {
+        let mut scheduler = begun(&[Transactions]);
+        scheduler.replayed(at(0), Slot::new(999), ms(work_ms));
+        scheduler.are_followers_busy(at(0), Slot::new(confirmed), ms(400))
+    };
+    assert_eq!(
+        [is_busy(50, 998), is_busy(51, 998), is_busy(51, 999)],
+        [false, true, false]
+    );
+}
+
+#[test]
 fn a_leader_has_at_most_one_and_a_half_slots_of_work_unconfirmed() {
     let wait = |work_ms: [u64; 3]| {
         let mut scheduler = begun(&[Transactions]);

@@ -14,7 +14,7 @@ pub(crate) struct ClockView<'a> {
     pub(crate) gossip: &'a Table,
     /// The slot of our last block, while it is in production or holds up the next one.
     pub(crate) producing: Option<Slot>,
-    /// Whether a slower quorum is probably still replaying a block that was full of work.
+    /// Whether a slower quorum is probably still replaying a block with much work.
     pub(crate) are_followers_busy: bool,
 }
 

@@ -344,3 +344,11 @@ fn a_node_on_a_dead_duplicate_rejoins_a_cluster_that_waits_for_it() {
 fn a_fast_validator_does_not_skip_a_leader_that_is_replaying_a_moderate_block() {
     passes(&Plan::draw(163_116));
 }
+
+/// The cluster switches away from busy blocks, which are then never confirmed.
+#[test]
+fn nobody_waits_for_the_work_on_an_abandoned_fork() {
+    for seed in [170_260, 170_387] {
+        passes(&Plan::draw(seed));
+    }
+}

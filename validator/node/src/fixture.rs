@@ -181,7 +181,8 @@ impl Fixture {
             leaders: &self.schedules.leaders,
             gossip: &self.gossip,
             producing: None,
-            are_followers_busy: false,
+            confirmed: self.forks.root(),
+            scheduler: &self.producer.batcher.scheduler,
         }
     }
 

@@ -57,11 +57,8 @@ macro_rules! clock_view {
             leaders: &$node.schedules.leaders,
             gossip: $node.gossip.table(),
             producing: $node.producer.producing(),
-            are_followers_busy: $node.producer.batcher.scheduler.are_followers_busy(
-                $node.now,
-                $node.roots.confirmed,
-                $node.clock.slot_time(),
-            ),
+            confirmed: $node.roots.confirmed,
+            scheduler: &$node.producer.batcher.scheduler,
         }
     };
 }

@@ -161,9 +161,9 @@ impl Scheduler {
         !self.turns.has_transactions && work.requested_units <= LIGHT_UNITS_MAX
     }
 
-    /// Whether the next leader may still be replaying an unconfirmed block when its window has passed.
-    pub(crate) fn are_followers_busy(&self, now: Now, confirmed: Slot, slot_time: Duration) -> bool {
-        self.debt.may_outlast_window(now, confirmed, slot_time)
+    /// The unconfirmed blocks that a slow leader may still be replaying when its window has passed.
+    pub(crate) fn busy_blocks(&self, now: Now, confirmed: Slot, slot_time: Duration) -> impl Iterator<Item = Slot> {
+        self.debt.outlasting_window(now, confirmed, slot_time)
     }
 
     /// Notes that a batch from this queue is being executed.

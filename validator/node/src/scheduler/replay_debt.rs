@@ -51,11 +51,17 @@ impl ReplayDebt {
             })
     }
 
-    /// Whether the slowest followers would need more than a leader window for one of those blocks.
-    pub(crate) fn may_outlast_window(&self, now: Now, confirmed: Slot, slot_time: Duration) -> bool {
+    /// Those of them for which the slowest followers would need more than a leader window.
+    pub(crate) fn outlasting_window(
+        &self,
+        now: Now,
+        confirmed: Slot,
+        slot_time: Duration,
+    ) -> impl Iterator<Item = Slot> {
         let window = slot_time * LEADER_WINDOW_SLOTS as u32;
         self.unconfirmed(now, confirmed, slot_time)
-            .any(|(_, took)| took * SLOWDOWN_MAX > window)
+            .filter(move |(_, took)| *took * SLOWDOWN_MAX > window)
+            .map(|(slot, _)| slot)
     }
 
     /// Whether a leader that builds on `parent` must wait for the followers before it adds more work.

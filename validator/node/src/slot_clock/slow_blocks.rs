@@ -131,7 +131,7 @@ impl SlowBlocks {
         if let Awaited::Leader(slot) = awaited
             && !waited.is_zero()
         {
-            let budget = self.budget(slot, deadlines.slot_time, view);
+            let budget = self.budget(slot, deadlines.tip, deadlines.slot_time, view);
             waited = self.spend(slot, waited.min(budget));
         }
 
@@ -151,7 +151,7 @@ impl SlowBlocks {
     }
 
     /// How much longer the leader of a slot may be waited for.
-    fn budget(&self, slot: Slot, slot_time: Duration, view: &ClockView<'_>) -> Duration {
+    fn budget(&self, slot: Slot, tip: Slot, slot_time: Duration, view: &ClockView<'_>) -> Duration {
         let first = window_start(slot);
         let window = self.spent.range(first..first.saturating_add(LEADER_WINDOW_SLOTS));
         let spent_on_window: Duration = window.map(|(_, spent)| *spent).sum();
@@ -160,7 +160,7 @@ impl SlowBlocks {
         }
 
         let left = WINDOW_WAIT_MAX.saturating_sub(spent_on_window);
-        if has_recent_heartbeat(slot, view) || view.are_followers_busy {
+        if has_recent_heartbeat(slot, view) || view.is_leader_busy(slot, tip, slot_time) {
             return left;
         }
 
@@ -207,7 +207,9 @@ impl SlowBlocks {
     fn block_in_progress(&self, deadlines: &Deadlines<'_>, view: &ClockView<'_>) -> Option<Awaited> {
         // The next leader cannot begin before it has replayed the tip.
         let mut awaited = None;
-        if !view.now.reached(self.others_busy_until) || view.are_followers_busy {
+        if !view.now.reached(self.others_busy_until)
+            || view.is_leader_busy(deadlines.open, deadlines.tip, deadlines.slot_time)
+        {
             awaited = Some(Awaited::Leader(deadlines.open));
         }
 
@@ -272,7 +274,11 @@ mod tests {
         let mut waits = SlowBlocks::default();
         let mut wait = |slot, seconds| {
             waits.spend(Slot::new(slot), Duration::from_secs(seconds));
-            [8, 9, 10, 12].map(|slot| waits.budget(Slot::new(slot), SLOT, &fixture.clock_view()).as_millis())
+            [8, 9, 10, 12].map(|slot| {
+                waits
+                    .budget(Slot::new(slot), Slot::ZERO, SLOT, &fixture.clock_view())
+                    .as_millis()
+            })
         };
         assert_eq!(wait(8, 10), [0, 700, 700, 700]);
         assert_eq!(wait(9, 10), [0, 0, 700, 700]);

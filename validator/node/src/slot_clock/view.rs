@@ -1,6 +1,7 @@
 //! What the slot clock reads of the node.
 
-use crate::{config::Config, replay::bank_forks::BankForks};
+use crate::{config::Config, replay::bank_forks::BankForks, scheduler::Scheduler};
+use std::time::Duration;
 use sundog_gossip::table::Table;
 use sundog_types::{Now, Slot, schedule::Leaders};
 
@@ -14,8 +15,26 @@ pub(crate) struct ClockView<'a> {
     pub(crate) gossip: &'a Table,
     /// The slot of our last block, while it is in production or holds up the next one.
     pub(crate) producing: Option<Slot>,
-    /// Whether a slower quorum is probably still replaying a block with much work.
-    pub(crate) are_followers_busy: bool,
+    /// The latest confirmed block.
+    pub(crate) confirmed: Slot,
+    /// Knows how much work the unconfirmed blocks took here.
+    pub(crate) scheduler: &'a Scheduler,
+}
+
+impl ClockView<'_> {
+    /// Whether the leader of the `open` slot may still be replaying a block that it needs in order to build on `tip`.
+    pub(super) fn is_leader_busy(&self, open: Slot, tip: Slot, slot_time: Duration) -> bool {
+        // That leader has used its slot on another fork. Its lockouts may keep our fork unconfirmed until we go on.
+        if self.forks.get(open).is_some() {
+            return false;
+        }
+
+        // A block on another fork will never be confirmed.
+        let is_on_other_fork =
+            |slot| self.forks.get(slot).is_some() && self.forks.ancestor_not_above(tip, slot) != Some(slot);
+        let mut busy = self.scheduler.busy_blocks(self.now, self.confirmed, slot_time);
+        busy.any(|slot| !is_on_other_fork(slot))
+    }
 }
 
 /// The block that consensus expects next.

@@ -342,11 +342,12 @@ fn a_node_on_a_dead_duplicate_rejoins_a_cluster_that_waits_for_it() {
 /// Four fifths of the stake is 30 times slower, and needs five slots for a block that took a sixth of one.
 #[test]
 fn a_fast_validator_does_not_skip_a_leader_that_is_replaying_a_moderate_block() {
-    passes(&Plan::draw(163_116));
+    assert_eq!(passes(&Plan::draw(163_116)).skipped, 0);
 }
 
 /// The cluster switches away from busy blocks, which are then never confirmed.
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn nobody_waits_for_the_work_on_an_abandoned_fork() {
     for seed in [170_260, 170_387] {
         passes(&Plan::draw(seed));

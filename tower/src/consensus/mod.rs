@@ -55,7 +55,8 @@ use voting::Voting;
 /// A node is *stranded* if it trails the duplicate-confirmed fork by this many slots. With a smaller gap, it is most
 /// likely still repairing that fork. This must be less than the number of votes that are kept of each voter.
 const STRANDED_SLOTS: u64 = 32;
-/// The gap does not grow while the cluster is halted. Then a node is stranded once repair has had this long.
+/// The gap cannot grow once leaders hold back at the end of the schedule. There a node is stranded when repair has had
+/// this long. Anywhere else, inferring block IDs so early can halt a cluster that would recover from a duplicate.
 const STRANDED_TIME: Duration = Duration::from_secs(10);
 
 /// Tower BFT for one node.
@@ -233,9 +234,10 @@ impl Consensus {
         stored_id: Hash,
     ) -> Option<(Hash, Option<Hash>)> {
         let (hash, named_id) = self.duplicate_confirmed_version(slot)?;
-        let is_halted = self
-            .latest_confirmation
-            .is_some_and(|(_, at)| now.since(at) >= STRANDED_TIME);
+        let is_halted = self.keeps_lockouts_short
+            && self
+                .latest_confirmation
+                .is_some_and(|(_, at)| now.since(at) >= STRANDED_TIME);
         if named_id.is_some() || !(is_halted || self.is_stranded_below(slot)) {
             return Some((hash, named_id));
         }

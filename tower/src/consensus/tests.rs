@@ -67,11 +67,10 @@ fn vote(voter: u8, number: u64, block_id: Hash) -> Input {
 /// The block ID of slot [`LATER`], if we have stored a block of `leader` for it and then get these inputs. Validators 2
 /// (51%) and 3 (1%) and we (10%) vote for it and for slot 4, but validator 2 names no ID.
 fn chosen_id(leader: u8, inputs: &[Input]) -> Option<Hash> {
-    chosen_id_at(T0, leader, inputs)
+    chosen_id_at(T0, machine(), leader, inputs)
 }
 
-fn chosen_id_at(now: Now, leader: u8, inputs: &[Input]) -> Option<Hash> {
-    let mut machine = machine();
+fn chosen_id_at(now: Now, mut machine: Consensus, leader: u8, inputs: &[Input]) -> Option<Hash> {
     let votes = [4, LATER].map(|at| {
         [
             vote(2, at, Hash::default()),
@@ -112,10 +111,15 @@ fn a_node_that_follows_the_confirmed_fork_infers_no_block_id() {
 }
 
 #[test]
-fn a_node_that_is_stuck_just_below_a_halted_cluster_infers_the_block_id() {
-    let replayed = [Input::Frozen(block(4, 3))];
-    assert_eq!(chosen_id_at(T0.after(STRANDED_TIME / 2), 2, &replayed), None);
-    assert_eq!(chosen_id_at(T0.after(STRANDED_TIME), 2, &replayed), Some(STORED_ID));
+fn a_node_that_is_stuck_just_below_a_halted_cluster_infers_the_block_id_only_in_the_reserve() {
+    let id_after = |waited, is_in_reserve| {
+        let mut machine = machine();
+        machine.keep_lockouts_short(is_in_reserve);
+        chosen_id_at(T0.after(waited), machine, 2, &[Input::Frozen(block(4, 3))])
+    };
+    assert_eq!(id_after(STRANDED_TIME / 2, true), None);
+    assert_eq!(id_after(STRANDED_TIME, true), Some(STORED_ID));
+    assert_eq!(id_after(STRANDED_TIME, false), None);
 }
 
 #[test]

@@ -116,17 +116,13 @@ impl Backend for Linux {
     }
 
     fn move_to_background(thread_name: &str) {
-        let (Ok(main), Ok(threads)) = (getpriority_process(Some(getpid())), fs::read_dir("/proc/self/task")) else {
+        let Ok(main) = getpriority_process(Some(getpid())) else {
             return;
         };
-        for thread in threads.flatten() {
-            if fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name.trim_end() == thread_name)
-                && let Some(id) = thread
-                    .file_name()
-                    .to_string_lossy()
-                    .parse()
-                    .ok()
-                    .and_then(Pid::from_raw)
+        for id in thread_ids() {
+            let name = fs::read_to_string(format!("/proc/self/task/{id}/comm"));
+            if name.is_ok_and(|name| name.trim_end() == thread_name)
+                && let Some(id) = Pid::from_raw(id)
             {
                 let _ = setpriority_process(Some(id), main + BACKGROUND_NICER);
             }
@@ -146,6 +142,24 @@ impl Backend for Linux {
             let _ = set_parent_process_death_signal(Some(Signal::CONT));
         }
     }
+}
+
+/// The threads of this process. The kernel leaves some out of a listing if another thread exits meanwhile, so this lists
+/// them until two listings agree.
+fn thread_ids() -> Vec<i32> {
+    const LISTINGS_MAX: usize = 8;
+
+    let mut ids = Vec::new();
+    for _ in 0..LISTINGS_MAX {
+        let entries = fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
+        let listed = entries
+            .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+            .collect();
+        if std::mem::replace(&mut ids, listed) == ids {
+            break;
+        }
+    }
+    ids
 }
 
 #[cfg(test)]

@@ -1,16 +1,16 @@
 //! Adapts a frozen bank to the RPC's [`BankView`], so that the RPC crate does not depend on the runtime.
 
-use solana_account::{AccountSharedData, ReadableAccount as _};
+use solana_account::AccountSharedData;
 use solana_message::{
-    AddressLoader, VersionedMessage,
+    AddressLoader as _, VersionedMessage,
     v0::{LoadedAddresses, MessageAddressTableLookup},
 };
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::AddressLoaderError;
 use std::sync::Arc;
 use sundog_rpc::{
-    BankView,
-    chain::{Inflation, InflationRate, LatestBlockhash, Simulation, VoteAccountFacts},
+    BankView, Expired,
+    chain::{Inflation, InflationRate, LatestBlockhash, Simulation, Visit, VoteAccountFacts},
 };
 use sundog_runtime::{
     Bank, Rules,
@@ -56,6 +56,12 @@ impl BankFacts {
     }
 }
 
+/// Whatever reads a bank's accounts for a client goes through this.
+pub(crate) fn read<T>(bank: &Bank, read: impl FnOnce(&Bank) -> T) -> Result<T, Expired> {
+    bank.read(read).or(Err(Expired))
+}
+
+#[deny(clippy::missing_trait_methods)]
 impl BankView for BankFacts {
     fn slot(&self) -> Slot {
         self.slot
@@ -81,20 +87,35 @@ impl BankView for BankFacts {
         self.bank.capitalization()
     }
 
-    fn account(&self, address: &Pubkey) -> Option<AccountSharedData> {
-        self.bank.account(address).filter(|account| account.lamports() > 0)
+    fn account(&self, address: &Pubkey) -> Result<Option<AccountSharedData>, Expired> {
+        read(&self.bank, |bank| bank.account(address))
     }
 
-    fn accounts(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.bank.visit(visit);
+    fn accounts(&self, visit: &mut Visit<'_>) -> Result<(), Expired> {
+        read(&self.bank, |bank| bank.visit(visit))
     }
 
-    fn search(&self, search: &Search, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.bank.search(search, visit);
+    fn accounts_of(&self, owner: &Pubkey, visit: &mut Visit<'_>) -> Result<(), Expired> {
+        read(&self.bank, |bank| bank.visit_owned(owner, visit))
     }
 
-    fn largest(&self, measure: Measure, count: usize, is_wanted: &dyn Fn(&AccountSharedData) -> bool) -> Vec<Rank> {
-        self.bank.largest(measure, count, is_wanted)
+    fn search(&self, search: &Search, visit: &mut Visit<'_>) -> Result<(), Expired> {
+        read(&self.bank, |bank| bank.search(search, visit))
+    }
+
+    fn largest(
+        &self,
+        measure: Measure,
+        count: usize,
+        is_wanted: &dyn Fn(&AccountSharedData) -> bool,
+    ) -> Result<Vec<Rank>, Expired> {
+        read(&self.bank, |bank| bank.largest(measure, count, is_wanted))
+    }
+
+    fn is_protected(&self, address: &Pubkey, owner: &Pubkey) -> Result<bool, Expired> {
+        read(&self.bank, |bank| {
+            sundog_cheats::is_protected(&bank.cheat_state(), address, Some(owner))
+        })
     }
 
     fn latest_blockhash(&self) -> LatestBlockhash {
@@ -111,8 +132,8 @@ impl BankView for BankFacts {
             .filter(|_| self.bank.is_blockhash_valid(blockhash))
     }
 
-    fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64> {
-        self.bank.fee_for_message(message)
+    fn fee_for_message(&self, message: &VersionedMessage) -> Result<Option<u64>, Expired> {
+        read(&self.bank, |bank| bank.fee_for_message(message))
     }
 
     fn minimum_balance(&self, data_len: usize) -> u64 {
@@ -171,29 +192,34 @@ impl BankView for BankFacts {
         self.bank.rules() == Rules::V3_1
     }
 
-    fn load_addresses(&self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError> {
-        AddressLoader::load_addresses(&*self.bank, lookups)
+    fn load_addresses(
+        &self,
+        lookups: &[MessageAddressTableLookup],
+    ) -> Result<Result<LoadedAddresses, AddressLoaderError>, Expired> {
+        read(&self.bank, |bank| bank.load_addresses(lookups))
     }
 
-    fn simulate(&self, transaction: &VersionedTransaction) -> Simulation {
-        for_rpc(&self.bank, retained::simulate(&self.bank, transaction.clone()))
+    fn simulate(&self, transaction: &VersionedTransaction) -> Result<Simulation, Expired> {
+        read(&self.bank, |bank| {
+            for_rpc(bank, retained::simulate(bank, transaction.clone()))
+        })
     }
 
-    fn simulate_internally(&self, transaction: &VersionedTransaction) -> Simulation {
-        for_rpc(&self.bank, self.bank.simulate(transaction.clone(), None))
+    fn simulate_internally(&self, transaction: &VersionedTransaction) -> Result<Simulation, Expired> {
+        read(&self.bank, |bank| {
+            for_rpc(bank, bank.simulate(transaction.clone(), None))
+        })
     }
 
-    fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Vec<Option<bool>> {
-        self.bank.would_succeed(transactions)
+    fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Result<Vec<Option<bool>>, Expired> {
+        read(&self.bank, |bank| bank.would_succeed(transactions))
     }
 
-    fn simulate_bundle(&self, transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {
-        Some(
-            bundle::simulate(&self.bank, transactions)
-                .into_iter()
-                .map(|each| for_rpc(&self.bank, each))
-                .collect(),
-        )
+    fn simulate_bundle(&self, transactions: Vec<VersionedTransaction>) -> Result<Option<Vec<Simulation>>, Expired> {
+        read(&self.bank, |bank| {
+            let simulations = bundle::simulate(bank, transactions).into_iter();
+            Some(simulations.map(|each| for_rpc(bank, each)).collect())
+        })
     }
 }
 

@@ -1,6 +1,9 @@
 //! What the RPC needs from the node: a few facts, three banks, a history, and two actions.
 
-use crate::{commitment::Commitment, error::RpcError};
+use crate::{
+    commitment::Commitment,
+    error::{Expired, RpcError},
+};
 use solana_account::AccountSharedData;
 use solana_message::{
     VersionedMessage,
@@ -188,6 +191,17 @@ pub trait Chain: Send + Sync {
     /// The outcome of a transaction. Searches the recent blocks of the processed fork, and the rooted history too if
     /// `search_history`.
     fn signature_status(&self, signature: &Signature, search_history: bool) -> Option<SignatureStatus>;
+    /// The outcomes of several transactions at one moment, with the slot that the bank of `commitment` had then.
+    fn signature_statuses(
+        &self,
+        signatures: &[Signature],
+        search_history: bool,
+        commitment: Commitment,
+    ) -> (Slot, Vec<Option<SignatureStatus>>) {
+        let slot = self.bank(commitment).slot();
+        let status = |signature| self.signature_status(signature, search_history);
+        (slot, signatures.iter().map(status).collect())
+    }
     /// The newest samples first, at most `limit`.
     fn performance_samples(&self, limit: usize) -> Vec<PerformanceSample>;
     /// The lowest price per compute unit, in micro-lamports, at which a transaction that writes any of `accounts` could
@@ -338,7 +352,13 @@ impl Simulation {
     }
 }
 
+/// Takes an account, and says whether to go on.
+pub type Visit<'a> = dyn FnMut(&Pubkey, &AccountSharedData) -> bool + 'a;
+
 /// A frozen bank: the state after one block.
+///
+/// It shows that state for as long as it is held, wherever the root moves. A node keeps only so much for slow readers,
+/// so whatever reads accounts fails with [`Expired`] beyond that, and a visitor may have missed accounts then.
 pub trait BankView: Send + Sync {
     /// The block's slot.
     fn slot(&self) -> Slot;
@@ -357,22 +377,31 @@ pub trait BankView: Send + Sync {
     /// All lamports in existence.
     fn capitalization(&self) -> u64;
     /// An account; `None` if it has no lamports.
-    fn account(&self, address: &Pubkey) -> Option<AccountSharedData>;
+    fn account(&self, address: &Pubkey) -> Result<Option<AccountSharedData>, Expired>;
     /// Calls `visit` with every account, until it returns `false`.
-    fn accounts(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool);
+    fn accounts(&self, visit: &mut Visit<'_>) -> Result<(), Expired>;
     /// Calls `visit` with every account that `owner` owns, until it returns `false`.
-    fn accounts_of(&self, owner: &Pubkey, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.search(&Search::all_of(*owner), visit);
+    fn accounts_of(&self, owner: &Pubkey, visit: &mut Visit<'_>) -> Result<(), Expired> {
+        self.search(&Search::all_of(*owner), visit)
     }
     /// Calls `visit` with every account that a search finds, until it returns `false`.
-    fn search(&self, search: &Search, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.accounts(&mut |key, account| !search.finds(account) || visit(key, account));
+    fn search(&self, search: &Search, visit: &mut Visit<'_>) -> Result<(), Expired> {
+        self.accounts(&mut |key, account| !search.finds(account) || visit(key, account))
     }
     /// The `count` largest accounts among those that `is_wanted`, the largest first.
-    fn largest(&self, measure: Measure, count: usize, is_wanted: &dyn Fn(&AccountSharedData) -> bool) -> Vec<Rank> {
+    fn largest(
+        &self,
+        measure: Measure,
+        count: usize,
+        is_wanted: &dyn Fn(&AccountSharedData) -> bool,
+    ) -> Result<Vec<Rank>, Expired> {
         let mut largest = Vec::new();
-        self.accounts(&mut measure.collector(&mut largest, count, is_wanted));
-        largest
+        self.accounts(&mut measure.collector(&mut largest, count, is_wanted))?;
+        Ok(largest)
+    }
+    /// Whether cheats must leave an account alone, because the validators depend on it.
+    fn is_protected(&self, _address: &Pubkey, _owner: &Pubkey) -> Result<bool, Expired> {
+        Ok(false)
     }
     /// The newest blockhash.
     fn latest_blockhash(&self) -> LatestBlockhash;
@@ -380,7 +409,7 @@ pub trait BankView: Send + Sync {
     /// or is unknown.
     fn last_valid_block_height(&self, blockhash: &Hash) -> Option<u64>;
     /// The fee of a message in lamports; `None` if its blockhash is not usable.
-    fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64>;
+    fn fee_for_message(&self, message: &VersionedMessage) -> Result<Option<u64>, Expired>;
     /// The lamports that an account with `data_len` bytes of data needs to be exempt from rent.
     fn minimum_balance(&self, data_len: usize) -> u64;
     /// The least stake that may be delegated, in lamports.
@@ -401,27 +430,27 @@ pub trait BankView: Send + Sync {
     fn follows_3_1(&self) -> bool {
         true
     }
-    /// The addresses that a message loads from lookup tables.
-    ///
-    /// # Errors
-    /// If a table is not there or has no such place.
-    fn load_addresses(&self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError>;
+    /// The addresses that a message loads from lookup tables, or why it cannot: a table is missing or too short.
+    fn load_addresses(
+        &self,
+        lookups: &[MessageAddressTableLookup],
+    ) -> Result<Result<LoadedAddresses, AddressLoaderError>, Expired>;
     /// What a transaction would do if it landed now. Signatures are not checked.
-    fn simulate(&self, transaction: &VersionedTransaction) -> Simulation;
+    fn simulate(&self, transaction: &VersionedTransaction) -> Result<Simulation, Expired>;
     /// The same for the server's own purposes. No client asked for it, so it is not kept for traces or coverage.
-    fn simulate_internally(&self, transaction: &VersionedTransaction) -> Simulation {
+    fn simulate_internally(&self, transaction: &VersionedTransaction) -> Result<Simulation, Expired> {
         self.simulate(transaction)
     }
     /// The same for several transactions, each on the writes of those before it. `None` if the bank cannot do that.
-    fn simulate_bundle(&self, _transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {
-        None
+    fn simulate_bundle(&self, _transactions: Vec<VersionedTransaction>) -> Result<Option<Vec<Simulation>>, Expired> {
+        Ok(None)
     }
     /// For each transaction on its own, whether [`Self::simulate`] would succeed, which a bank may find out with less
     /// work. It may answer `None` for any but the first.
-    fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Vec<Option<bool>> {
+    fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Result<Vec<Option<bool>>, Expired> {
         transactions
             .iter()
-            .map(|transaction| Some(self.simulate(transaction).error().is_none()))
+            .map(|transaction| Ok(Some(self.simulate(transaction)?.error().is_none())))
             .collect()
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::{
     Commitment,
+    error::Expired,
     fork::{ForkSource, Needs, Presence},
 };
 use solana_transaction::versioned::VersionedTransaction;
@@ -25,8 +26,8 @@ pub trait Cheater: Send + Sync {
     }
 
     /// The cheats that put every account back as the genesis has it, in groups to apply in order.
-    fn network_reset(&self) -> Vec<Vec<Cheat>> {
-        Vec::new()
+    fn network_reset(&self) -> Result<Vec<Vec<Cheat>>, Expired> {
+        Ok(Vec::new())
     }
 
     /// The address that a feature gate's name or address stands for.
@@ -37,9 +38,6 @@ pub trait Cheater: Send + Sync {
         text.parse()
             .map_err(|_| "a feature gate needs an address in base58".to_owned())
     }
-
-    /// Whether cheats must leave an account alone.
-    fn is_protected(&self, address: &Pubkey, owner: &Pubkey) -> bool;
 
     /// Whether the node imports accounts from another cluster.
     fn forks(&self) -> bool;

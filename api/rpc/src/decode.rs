@@ -5,15 +5,16 @@
 use crate::{
     BankView,
     encoding::{
-        accounts::encode_account,
+        accounts::parsed,
         instructions::revise,
         tokens::{Token, plain_amount, token_account},
     },
+    error::Expired,
     idl::{Idl, registry::Versions},
 };
 use serde_json::{Value, json};
 use solana_account::{AccountSharedData, ReadableAccount as _};
-use solana_account_decoder::{UiAccountData, UiAccountEncoding, parse_token::is_known_spl_token_id};
+use solana_account_decoder::{parse_account_data::ParsedAccount, parse_token::is_known_spl_token_id};
 use solana_message::{AccountKeys, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{compute_budget, sysvar};
 use solana_transaction_status::{UiInstruction, UiParsedInstruction, parse_ui_instruction};
@@ -21,18 +22,16 @@ use std::sync::Arc;
 use sundog_types::Pubkey;
 
 /// The newest IDL that a cheatcode has registered for a program.
-#[must_use]
-pub fn registered_idl(bank: &dyn BankView, program: &Pubkey) -> Option<Arc<Idl>> {
-    Versions::of(bank, program).newest(bank.slot().get())
+pub fn registered_idl(bank: &dyn BankView, program: &Pubkey) -> Result<Option<Arc<Idl>>, Expired> {
+    Ok(Versions::of(bank, program)?.newest(bank.slot().get()))
 }
 
 /// An account's `program`, `name` and `fields`, if a built-in parser knows its owner.
-#[must_use]
-pub fn account(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedData) -> Option<Value> {
-    let shown = encode_account(bank, (address, account), UiAccountEncoding::JsonParsed).ok()?;
-    let UiAccountData::Json(mut parsed) = shown.data else {
-        return None;
-    };
+pub fn account(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedData) -> Result<Option<Value>, Expired> {
+    Ok(parsed(bank, address, account)?.and_then(fields_of))
+}
+
+fn fields_of(mut parsed: ParsedAccount) -> Option<Value> {
     let name = parsed.parsed.get("type")?.as_str()?.to_owned();
     let mut fields = parsed.parsed["info"].take();
     if let Some(fields) = fields
@@ -46,18 +45,15 @@ pub fn account(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedDat
 }
 
 /// The `uiAmountString` of a mint's supply or of a token account's balance, with the mint's scale or interest.
-#[must_use]
-pub fn token_amount(bank: &dyn BankView, account: &AccountSharedData) -> Option<String> {
+pub fn token_amount(bank: &dyn BankView, account: &AccountSharedData) -> Result<Option<String>, Expired> {
     if !is_known_spl_token_id(account.owner()) {
-        return None;
+        return Ok(None);
     }
-    let amount = if let Some(held) = token_account(account.data()) {
-        Token::held(bank, account.data())?.amount(held.amount)
-    } else {
-        let token = Token::parse(bank, account.data())?;
-        token.amount(token.supply)
+    let amount = match token_account(account.data()) {
+        Some(held) => Token::held(bank, account.data())?.map(|token| token.amount(held.amount)),
+        None => Token::parse(bank, account.data())?.map(|token| token.amount(token.supply)),
     };
-    Some(amount.ui_amount_string)
+    Ok(amount.map(|amount| amount.ui_amount_string))
 }
 
 /// The `uiAmountString` of a balance before or after a transaction.

@@ -41,7 +41,7 @@ pub const NODE_UNHEALTHY: i64 = -32_005;
 pub const SLOT_SKIPPED: i64 = -32_007;
 /// The node has no snapshot.
 pub const NO_SNAPSHOT: i64 = -32_008;
-/// The scan would be too large.
+/// The scan would be too large, or a read has outlived its state.
 pub(crate) const SCAN_ERROR: i64 = -32_012;
 /// The caller does not know this transaction version.
 pub(crate) const UNSUPPORTED_TRANSACTION_VERSION: i64 = -32_015;
@@ -170,6 +170,17 @@ impl RpcError {
     }
 }
 
+/// A bank's accounts are gone, because the chain has moved too far while they were read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("The node no longer keeps the state that this request was reading; retry, or request less data")]
+pub struct Expired;
+
+impl From<Expired> for RpcError {
+    fn from(expired: Expired) -> Self {
+        Self::new(SCAN_ERROR, expired.to_string())
+    }
+}
+
 /// Why cheats did not take effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheatError {
@@ -179,6 +190,9 @@ pub enum CheatError {
     /// The cluster or the fork's source failed.
     #[error("{0}")]
     Failed(String),
+    /// Working them out took too long, and nothing was sent.
+    #[error(transparent)]
+    Expired(#[from] Expired),
 }
 
 impl From<CheatError> for RpcError {
@@ -186,6 +200,7 @@ impl From<CheatError> for RpcError {
         match error {
             CheatError::Refused(why) => Self::invalid_params(why.to_string()),
             CheatError::Failed(why) => Self::internal(why),
+            CheatError::Expired(expired) => expired.into(),
         }
     }
 }

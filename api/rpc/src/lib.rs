@@ -59,7 +59,7 @@ mod text;
 pub use budget::{Budget, Purse};
 pub use chain::{BankView, Chain, History};
 pub use commitment::Commitment;
-pub use error::RpcError;
+pub use error::{Expired, RpcError};
 pub use methods::cheats::export::{Export, SNAPSHOT_PATH};
 pub use methods::{method_names, providers::out_of_scope::searcher_refusal};
 pub use origin::Origin;

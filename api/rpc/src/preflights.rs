@@ -103,7 +103,8 @@ fn run_batch<'a>(chain: &dyn Chain, calls: impl Iterator<Item = &'a mut State>) 
         .map(|request| mem::take(&mut request.decoded.transaction))
         .collect();
     let signed = &transactions[..chain.count_signed(&transactions)];
-    let mut answers = batch[0].bank.would_succeed(signed).into_iter();
+    // Without an answer, each call tries alone and reports its own error.
+    let mut answers = batch[0].bank.would_succeed(signed).unwrap_or_default().into_iter();
     for (request, transaction) in batch.into_iter().zip(transactions) {
         request.decoded.transaction = transaction;
         request.would_succeed = answers.next().flatten();

@@ -6,6 +6,7 @@
 //! For a signature, any node reports the units, logs and error from its ledger. The node that took the transaction adds
 //! the rest from a simulation at that time, if the outcome matches the ledger's.
 
+use crate::error::Expired;
 use crate::{BankView, chain::Simulation};
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_message::{VersionedMessage, v0::LoadedAddresses};
@@ -129,7 +130,7 @@ pub(crate) struct Profile {
 
 impl Profile {
     /// Profiles a transaction, given its simulation on the same bank.
-    pub(crate) fn new(key: String, subject: Subject<'_>, simulation: &Simulation) -> Self {
+    pub(crate) fn new(key: String, subject: Subject<'_>, simulation: &Simulation) -> Result<Self, Expired> {
         let Subject {
             bank,
             transaction,
@@ -138,7 +139,10 @@ impl Profile {
         } = subject;
         let message = &transaction.message;
         let keys: Vec<Pubkey> = [message.static_account_keys(), &loaded.writable, &loaded.readonly].concat();
-        let before: Accounts = keys.iter().map(|key| (*key, bank.account(key))).collect_map();
+        let mut before = Accounts::new();
+        for key in &keys {
+            before.insert(*key, bank.account(key)?);
+        }
         let mut readonly = BTreeMap::new();
         for (index, key) in keys.iter().enumerate() {
             if !message.is_maybe_writable_with_reserved_addresses(index, None::<&BTreeSet<Pubkey>>) {
@@ -148,9 +152,9 @@ impl Profile {
         let whole = Step::of_simulation(simulation, &before);
         let mut instructions = Vec::new();
         if has_instructions {
-            instructions = profile_instructions(bank, (transaction, &keys), simulation, before);
+            instructions = profile_instructions(bank, (transaction, &keys), simulation, before)?;
         }
-        Self {
+        Ok(Self {
             key,
             slot: bank.slot().get(),
             transaction: whole,
@@ -161,7 +165,7 @@ impl Profile {
                 .unwrap_or_default(),
             instructions,
             readonly,
-        }
+        })
     }
 
     /// The profile of a transaction in a block. The ledger has its outcome but no accounts, so the details come from
@@ -209,7 +213,7 @@ fn profile_instructions(
     (transaction, keys): (&VersionedTransaction, &[Pubkey]),
     whole: &Simulation,
     mut accounts: Accounts,
-) -> Vec<Step> {
+) -> Result<Vec<Step>, Expired> {
     let instructions = transaction.message.instructions();
     let mut steps: Vec<Step> = Vec::new();
     let (mut units_so_far, mut logs_so_far) = (0, 0);
@@ -220,11 +224,11 @@ fn profile_instructions(
         let mut step = if index + 1 == instructions.len() {
             Step::of_simulation(whole, &before)
         } else {
-            Step::of_simulation(&bank.simulate_internally(&prefix(transaction, index + 1)), &before)
+            Step::of_simulation(&bank.simulate_internally(&prefix(transaction, index + 1))?, &before)
         };
         if step.error == Some(TransactionError::AlreadyProcessed) {
             // This prefix has landed as a transaction of its own, so the bank does not run it.
-            return Vec::new();
+            return Ok(Vec::new());
         }
         step.compute_units = step.compute_units.saturating_sub(units_so_far);
         step.logs.drain(..logs_so_far.min(step.logs.len()));
@@ -237,7 +241,7 @@ fn profile_instructions(
         );
         steps.push(step);
     }
-    steps
+    Ok(steps)
 }
 
 /// The transaction with only its first instructions.
@@ -316,12 +320,13 @@ impl Profiles {
     }
 
     /// Profiles a sanitized transaction that a client has sent. `preflight` is its simulation, if it had one.
-    pub(crate) fn keep_sent(&self, subject: Subject<'_>, preflight: Option<Simulation>) {
-        let simulation = preflight.unwrap_or_else(|| subject.bank.simulate_internally(subject.transaction));
+    pub(crate) fn keep_sent(&self, subject: Subject<'_>, preflight: Option<Simulation>) -> Result<(), Expired> {
+        let simulation = preflight.map_or_else(|| subject.bank.simulate_internally(subject.transaction), Ok)?;
         if simulation.outcome.is_ok() {
-            let profile = Profile::new(subject.transaction.signatures[0].to_string(), subject, &simulation);
+            let profile = Profile::new(subject.transaction.signatures[0].to_string(), subject, &simulation)?;
             lock(&self.sent).push(String::new(), Arc::new(profile));
         }
+        Ok(())
     }
 
     pub(crate) fn simulated(&self, key: &str) -> Option<Arc<Profile>> {

@@ -65,14 +65,18 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
             None => return refusal(503, "this node has no confirmed block yet; try again in a moment"),
         },
         "/api/v1/bundles/tip_floor" => match tip_floor(chain) {
-            Some(floor) => floor.to_string(),
-            None => return refusal(404, "this node accepts no bundles"),
+            Ok(Some(floor)) => floor.to_string(),
+            Ok(None) => return refusal(404, "this node accepts no bundles"),
+            Err(expired) => return refusal(503, &expired.to_string()),
         },
         "/api/v1/bundles/tip_stream" => return refusal(404, "tips are not streamed; poll /api/v1/bundles/tip_floor"),
         path if path.starts_with("/api") => {
             return refusal(404, "unknown path; /api/v1/openapi.json lists the available paths");
         }
-        "/v0/circulating-supply" => lamports_as_sol(circulating_supply(&*chain.bank(Commitment::Finalized))),
+        "/v0/circulating-supply" => match circulating_supply(&*chain.bank(Commitment::Finalized)) {
+            Ok(lamports) => lamports_as_sol(lamports),
+            Err(expired) => return refusal(503, &expired.to_string()),
+        },
         "/v0/total-supply" => lamports_as_sol(chain.bank(Commitment::Finalized).capitalization()),
         path if FILE_PREFIXES.iter().any(|prefix| path.starts_with(prefix)) => {
             return Page {

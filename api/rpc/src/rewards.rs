@@ -1,6 +1,7 @@
 //! How JSON-RPC and gRPC report rewards: the unit of the commission, and the number of partitions.
 
 use crate::chain::BankView;
+use crate::error::Expired;
 use solana_account::ReadableAccount as _;
 use solana_sdk_ids::sysvar::epoch_rewards;
 use std::sync::Arc;
@@ -19,17 +20,21 @@ pub enum CommissionUnit {
 
 impl CommissionUnit {
     /// The unit for the block of `slot`. `newest_bank` is called only if one of the rewards has a commission.
-    pub fn of_block(slot: Slot, rewards: &[Reward], newest_bank: impl FnOnce() -> Arc<dyn BankView>) -> Self {
+    pub fn of_block(
+        slot: Slot,
+        rewards: &[Reward],
+        newest_bank: impl FnOnce() -> Arc<dyn BankView>,
+    ) -> Result<Self, Expired> {
         if rewards.iter().all(|reward| reward.commission.is_none()) {
-            return Self::Percent;
+            return Ok(Self::Percent);
         }
-        let Some(gate) = newest_bank().account(&BASIS_POINTS_GATE) else {
-            return Self::Percent;
+        let Some(gate) = newest_bank().account(&BASIS_POINTS_GATE)? else {
+            return Ok(Self::Percent);
         };
-        match bincode::deserialize::<Option<u64>>(gate.data()) {
+        Ok(match bincode::deserialize::<Option<u64>>(gate.data()) {
             Ok(Some(activated_at)) if activated_at <= slot.get() => Self::BasisPoints,
             _ => Self::Percent,
-        }
+        })
     }
 
     /// A reward's `commission`.

@@ -6,7 +6,7 @@ use std::{
     io::{self, BufWriter, Write},
     sync::Arc,
 };
-use sundog_rpc::{Chain, Export};
+use sundog_rpc::Export;
 use tokio::sync::{Semaphore, mpsc};
 
 const PIECE_BYTES: usize = 128 << 10;
@@ -14,11 +14,11 @@ const PIECE_BYTES: usize = 128 << 10;
 const PIECES_MAX: usize = 4;
 
 /// The body of the response. If the export breaks off, so does the body, and the client sees an error.
-pub(crate) fn body(export: Export, chain: Arc<dyn Chain>, threads: Arc<Semaphore>) -> Body {
+pub(crate) fn body(export: Export, threads: Arc<Semaphore>) -> Body {
     let (pieces, mut received) = mpsc::channel(PIECES_MAX);
     tokio::spawn(async move {
         let mut out = BufWriter::with_capacity(PIECE_BYTES, Pieces(pieces.clone()));
-        let write = move || export.write(&*chain, &mut out).and_then(|()| out.flush());
+        let write = move || export.write(&mut out).and_then(|()| out.flush());
         if !matches!(on_own_thread(&threads, write).await, Some(Ok(()))) {
             let _ = pieces.send(Err(io::ErrorKind::Interrupted.into())).await;
         }

@@ -339,7 +339,7 @@ fn handle_export(shared: &Shared, request: &Request) -> Response {
     let query = request.uri().query().unwrap_or_default();
     match shared.rpc.export(&*shared.chain, origin, query) {
         Ok(accounts) => {
-            let body = export::body(accounts, Arc::clone(&shared.chain), Arc::clone(&shared.waiting_threads));
+            let body = export::body(accounts, Arc::clone(&shared.waiting_threads));
             ([(header::CONTENT_TYPE, "application/json; charset=utf-8")], body).into_response()
         }
         Err(refusal) => (StatusCode::FORBIDDEN, refusal.message).into_response(),

@@ -6,7 +6,7 @@ use std::{
     ops::Bound,
     sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
 };
-use sundog_types::store::{Batch, Space, Store, StoreError, Write};
+use sundog_types::store::{Batch, Space, Store, StoreError, Tenants, Write};
 
 /// The most batches that are not durable yet. One more makes the oldest durable, as an operating system writes back old
 /// dirty pages. Nodes commit durably several times a second, so they stay far below this.
@@ -20,6 +20,7 @@ pub const PENDING_MAX: usize = 65_536;
 #[derive(Debug, Default)]
 pub struct MemoryStore {
     state: RwLock<State>,
+    tenants: Tenants,
 }
 
 #[derive(Debug, Default)]
@@ -118,6 +119,10 @@ impl Store for MemoryStore {
 
     fn range_back(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Result<Rows, StoreError> {
         Ok(self.rows(space, from, to, |rows| copied(rows.rev().take(limit))))
+    }
+
+    fn tenants(&self) -> &Tenants {
+        &self.tenants
     }
 
     fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {

@@ -4,12 +4,15 @@
 
 use crate::{
     index::{self, Index, rankings::Rankings},
-    layers::{Layer, Seeded},
+    layers::{ENTRY_BYTES, Layer, Seeded},
+    overlay::Overlay,
     retained::Retained,
+    undo::{Base, Expired, UNDO_BYTES_MAX, UndoLog},
 };
 use bytes::{BufMut, Bytes, BytesMut};
 use indexmap::IndexMap;
 use solana_account::{Account, AccountSharedData, ReadableAccount};
+use solana_sdk_ids::sysvar;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, RwLock},
@@ -17,7 +20,7 @@ use std::{
 use sundog_types::{
     Hash, Pubkey, lock,
     search::Search,
-    store::{Batch, Space, Store, StoreError},
+    store::{Batch, Space, Store, StoreError, Tenant},
 };
 
 pub(crate) use crate::layers::Stored;
@@ -26,8 +29,6 @@ pub(crate) use crate::layers::Stored;
 /// full, accounts that were not used recently are evicted.
 pub(crate) const CACHE_BYTES_MAX: usize = 64 << 20;
 
-/// The size of a cache entry without its data.
-pub(crate) const ENTRY_BYTES: usize = 160;
 /// The rows of a batch share buffers of this size. They are small because a row that a store keeps pins its buffer.
 const ROW_BUFFER_BYTES: usize = 16 << 10;
 /// The fields in front of an account's data in the store.
@@ -35,13 +36,15 @@ const HEAD_BYTES: usize = 57;
 
 /// The accounts as of the root, for all banks. Readers on any thread may use it.
 ///
-/// Only [`crate::Bank::squash`] changes what this returns.
+/// They follow the newest root, and for a moment the one that is being written. A [`crate::Bank`] reads them as of its own.
 pub struct RootedAccounts {
     store: Arc<dyn Store>,
+    pub(crate) tenant: Tenant,
     cache: RwLock<Cache>,
     capacity: usize,
     pub(crate) index: Index,
     rankings: Mutex<Rankings>,
+    pub(crate) undo: UndoLog,
     /// Kept here because this is what all banks of a node share.
     pub(crate) retained: Retained,
 }
@@ -86,12 +89,23 @@ impl RootedAccounts {
     #[must_use]
     pub fn with_capacity(store: Arc<dyn Store>, capacity: usize) -> Self {
         Self {
+            tenant: store.tenants().add(),
             store,
             cache: RwLock::default(),
             capacity,
             index: Index::default(),
             rankings: Mutex::default(),
+            undo: UndoLog::new(UNDO_BYTES_MAX),
             retained: Retained::default(),
+        }
+    }
+
+    /// Keeps `capacity` bytes for banks that the root has passed, instead of [`UNDO_BYTES_MAX`].
+    #[cfg(test)]
+    pub(crate) fn with_undo_capacity(self, capacity: usize) -> Self {
+        Self {
+            undo: UndoLog::new(capacity),
+            ..self
         }
     }
 
@@ -115,15 +129,62 @@ impl RootedAccounts {
             let unwritten = || cache.unwritten.accounts.get(key).map(live);
             (cache.generation, cache.old.get(key).cloned().or_else(unwritten))
         };
+        let is_from_store = known.is_none();
         let found = known.unwrap_or_else(|| {
             let value = expect_store(self.store.get(Space::Accounts, key.as_ref()))?;
             Some(decode(&value).expect("only this module writes accounts"))
         });
+        if is_from_store && self.tenant.is_superseded() {
+            return stand_in(found);
+        }
         let mut cache = self.cache.write().expect("no panic while the cache is locked");
         if cache.generation == generation {
             cache.insert(*key, found.clone(), self.capacity);
         }
         found
+    }
+
+    /// An account as of the root that a bank builds on.
+    pub(crate) fn get_as_of(&self, base: &Base, key: &Pubkey) -> Option<Stored> {
+        match self.undo.undo(base, key, self.get(key)) {
+            Ok(found) => found,
+            Err(Expired) => stand_in(self.get(key)),
+        }
+    }
+
+    /// Whether what a bank has read may be wrong. That never changes back.
+    pub(crate) fn has_expired(&self, base: &Base) -> bool {
+        // The undo log knows nothing of another tenant's blocks.
+        self.tenant.is_superseded() || self.undo.has_expired(base)
+    }
+
+    /// The blocks that a bank has to undo, oldest first. None if it has expired, since no result counts then.
+    pub(crate) fn blocks_after(&self, base: &Base) -> Vec<Arc<Layer>> {
+        self.undo.cursor(base).advance().unwrap_or_default()
+    }
+
+    /// Whether searches use the index. Until they do, they read all accounts.
+    #[must_use]
+    pub fn has_index(&self) -> bool {
+        self.index.is_complete()
+    }
+
+    /// Completes the index in the store, while the node runs. `goes_on` is called every few milliseconds; it may wait, and
+    /// returns `false` to abandon the build. Some bank must have been rooted, so that the genesis accounts are here.
+    ///
+    /// # Errors
+    /// If the store fails.
+    pub fn build_index(&self, goes_on: &mut dyn FnMut() -> bool) -> Result<(), StoreError> {
+        let mut builder = index::Builder::new(&*self.store, goes_on);
+        let mut added = Ok(true);
+        self.scan(&mut |address, (account, _)| {
+            added = builder.add(&address, &account);
+            matches!(added, Ok(true))
+        })?;
+        if added? && !self.tenant.is_superseded() {
+            builder.finish(&self.index)?;
+        }
+        Ok(())
     }
 
     /// The largest of them.
@@ -132,11 +193,15 @@ impl RootedAccounts {
     }
 
     /// The addresses that a search may find among them or in the layers `above`, in ascending order. `None` if it should
-    /// read all accounts instead.
-    pub(crate) fn addresses(&self, search: &Search, above: &[Arc<Layer>]) -> Option<Vec<Pubkey>> {
+    /// read all accounts instead. Without a `base`, it searches the newest root.
+    pub(crate) fn addresses(&self, search: &Search, above: &[Arc<Layer>], base: Option<&Base>) -> Option<Vec<Pubkey>> {
         // Changes move from the layers to the unwritten ones and on to the store. Read in that order, none is missed.
         let unwritten = self.unwritten_index(above);
-        expect_store(self.index.addresses(&*self.store, search, &unwritten))
+        let later = || {
+            let blocks = base.map(|base| self.blocks_after(base)).unwrap_or_default();
+            blocks.iter().map(|block| Arc::clone(&block.index)).collect()
+        };
+        expect_store(self.index.addresses(&*self.store, search, &unwritten, &later))
     }
 
     /// Adds the index's changes to the batch that stores a new root.
@@ -195,33 +260,47 @@ impl RootedAccounts {
         (Arc::clone(&cache.unwritten.accounts), cache.unwritten.statuses.clone())
     }
 
-    /// Calls `each` for every account as of the root with the changes `above` it, by address, until it returns `false`.
-    pub(crate) fn scan(
+    /// Calls `each` for every account, by address, until it returns `false`. If the root moves meanwhile, each account is
+    /// as of some root since the call.
+    pub(crate) fn scan(&self, each: &mut dyn FnMut(Pubkey, Stored) -> bool) -> Result<(), StoreError> {
+        let overlay = Overlay::new(BTreeMap::new(), None, &self.unwritten().0);
+        self.scan_under(overlay, each)
+    }
+
+    /// The same as of a bank, which has made the changes `above` its base. It ends early if the bank expires.
+    pub(crate) fn scan_as_of(
         &self,
-        mut above: BTreeMap<Pubkey, Stored>,
+        base: &Base,
+        above: BTreeMap<Pubkey, Stored>,
         each: &mut dyn FnMut(Pubkey, Stored) -> bool,
     ) -> Result<(), StoreError> {
-        for (key, stored) in self.unwritten().0.iter() {
-            above.entry(*key).or_insert_with(|| stored.clone());
-        }
-        let mut newer = above.into_iter().peekable();
+        let overlay = Overlay::new(above, Some(self.undo.cursor(base)), &self.unwritten().0);
+        self.scan_under(overlay, each)
+    }
+
+    fn scan_under(
+        &self,
+        mut overlay: Overlay<'_>,
+        each: &mut dyn FnMut(Pubkey, Stored) -> bool,
+    ) -> Result<(), StoreError> {
         let mut tell = |key: Pubkey, stored: Stored| stored.0.lamports() == 0 || each(key, stored);
         let mut take = |key: &[u8], value: &[u8]| {
             let key = Pubkey::try_from(key).map_err(|_| no_account())?;
-            while let Some((first, stored)) = newer.next_if(|(newer, _)| *newer < key) {
-                if !tell(first, stored) {
-                    return Ok(false);
-                }
+            if self.tenant.is_superseded() || !overlay.visit_below(Some(key), &mut tell) {
+                return Ok(false);
             }
-            let newer = newer.next_if(|(newer, _)| *newer == key).map(|(_, stored)| stored);
-            Ok(tell(key, newer.or_else(|| decode(value)).ok_or_else(no_account)?))
+            let stored = overlay.take(key).or_else(|| decode(value));
+            Ok(tell(key, stored.ok_or_else(no_account)?))
         };
+
         let mut goes_on: Result<bool, StoreError> = Ok(true);
         self.store.scan(Space::Accounts, &mut |key, value| {
             goes_on = take(key, value);
             matches!(goes_on, Ok(true))
         })?;
-        let _all = goes_on? && newer.all(|(key, stored)| tell(key, stored));
+        if goes_on? && !self.tenant.is_superseded() {
+            overlay.visit_below(None, &mut tell);
+        }
         Ok(())
     }
 
@@ -275,6 +354,13 @@ pub(crate) fn pages(
 /// The error for a malformed account. Only this module writes accounts, so there should be none.
 fn no_account() -> StoreError {
     StoreError("an account does not decode".into())
+}
+
+/// What an expired bank gets in place of an account that may be too new. [`crate::Bank::read`] discards whatever is made
+/// of it. Until then, the code relies on the sysvars to exist, and the SVM would search for ever for a program that was
+/// deployed in a later slot.
+fn stand_in(newest: Option<Stored>) -> Option<Stored> {
+    newest.filter(|(account, _)| sysvar::check_id(account.owner()))
 }
 
 /// The account if it exists. One without lamports does not.

@@ -5,10 +5,10 @@ use crate::{
     runs::{Runs, fingerprint},
 };
 use indexmap::IndexMap;
-use solana_account::AccountSharedData;
+use solana_account::{AccountSharedData, ReadableAccount as _};
 use std::{
     hash::{BuildHasher, DefaultHasher, Hasher as _},
-    sync::{Arc, Weak},
+    sync::{Arc, OnceLock, Weak},
 };
 use sundog_types::{Hash, Pubkey};
 
@@ -44,14 +44,37 @@ impl BuildHasher for Seeded {
 /// Layers in a chunk. Forks share full chunks, so a bank keeps only one pointer for this many blocks below it.
 const CHUNK_LAYERS: usize = 32;
 
+/// The size of an entry in a map of accounts, without the account's data.
+pub(crate) const ENTRY_BYTES: usize = 160;
+
+/// Where the new state of an account comes from.
+#[derive(Debug)]
+pub(crate) struct Origin {
+    /// The account before the block, `None` if it did not exist. It is looked up at the freeze, unless it is known earlier.
+    pub(crate) before: OnceLock<Option<AccountSharedData>>,
+    /// The position of the transaction that wrote it last.
+    pub(crate) writer: Option<u32>,
+}
+
+impl Origin {
+    /// The account before a frozen block, if it existed.
+    fn account(&self) -> Option<&AccountSharedData> {
+        let before = self.before.get().expect("the lattice hash has looked it up");
+        before.as_ref().filter(|account| account.lamports() > 0)
+    }
+}
+
 /// The changes of one block.
 #[derive(Debug, Default)]
 pub(crate) struct Layer {
     pub(crate) slot: u64,
     pub(crate) height: u64,
     pub(crate) accounts: Accounts,
-    /// The data of those accounts, once the block is frozen.
+    /// One for each of those accounts.
+    pub(crate) origins: Vec<Origin>,
+    /// Their data after the block and before it, once the block is frozen.
     pub(crate) data_bytes: usize,
+    pub(crate) replaced_bytes: usize,
     /// What they change in the index, once the block is frozen.
     pub(crate) index: Arc<Changes>,
 }
@@ -62,9 +85,24 @@ impl Layer {
             slot,
             height,
             accounts: Accounts::with_hasher(seed),
-            data_bytes: 0,
-            index: Arc::default(),
+            ..Self::default()
         }
+    }
+
+    /// Completes it, once every origin is known.
+    pub(crate) fn freeze(&mut self) {
+        self.accounts.shrink_to_fit();
+        self.origins.shrink_to_fit();
+        self.data_bytes = self.accounts.values().map(|account| account.data().len()).sum();
+        let replaced = self.origins.iter().filter_map(Origin::account);
+        self.replaced_bytes = replaced.map(|account| account.data().len()).sum();
+
+        let writes = self.accounts.iter().zip(&self.origins);
+        self.index = Arc::new(if self.height == 0 {
+            Changes::of_genesis(self.accounts.len())
+        } else {
+            Changes::of(writes.map(|((address, after), origin)| (address, origin.account(), after)))
+        });
     }
 
     pub(crate) fn get(&self, key: &Pubkey) -> Option<Stored> {
@@ -74,6 +112,33 @@ impl Layer {
     /// Its accounts, each with its slot.
     pub(crate) fn writes(&self) -> impl Iterator<Item = (&Pubkey, &AccountSharedData, u64)> {
         self.accounts.iter().map(|(key, account)| (key, account, self.slot))
+    }
+
+    /// What an account was before this frozen block, if the block wrote it.
+    pub(crate) fn get_before(&self, key: &Pubkey) -> Option<Option<Stored>> {
+        let origin = &self.origins[self.accounts.get_index_of(key)?];
+        Some(origin.account().map(|account| self.stored_before(account)))
+    }
+
+    /// What the accounts of this frozen block were before it. `None` for those that it created.
+    pub(crate) fn replaced(&self) -> impl Iterator<Item = (&Pubkey, Option<&AccountSharedData>)> {
+        self.accounts.keys().zip(self.origins.iter().map(Origin::account))
+    }
+
+    /// The slot in which a replaced account was written is not kept. No result depends on it, so the latest possible
+    /// one stands in.
+    pub(crate) fn stored_before(&self, account: &AccountSharedData) -> Stored {
+        (account.clone(), self.slot.saturating_sub(1))
+    }
+
+    /// The bytes of its maps, without the accounts' data.
+    pub(crate) fn entry_bytes(&self) -> usize {
+        self.accounts.len() * (ENTRY_BYTES + size_of::<Origin>())
+    }
+
+    /// All that it keeps alive once it is frozen. Its neighbors share much of the data.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.entry_bytes() + self.data_bytes + self.replaced_bytes + self.index.memory_bytes()
     }
 }
 

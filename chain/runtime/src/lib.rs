@@ -14,7 +14,7 @@
 //! A [`Bank`] is the state of one fork after one block: the changes of the block, and a link to its parent. Executing
 //! changes nothing, so a leader can have Proof of History accept an entry before it commits the result. Frozen banks
 //! are shared and never change. When a bank is rooted, its changes and those of its parents go to the store, and the
-//! links are cut.
+//! links are cut. A bank that a reader still holds then undoes the later changes as it reads: `undo`.
 //!
 //! What would be slow, and how it is made fast:
 //!
@@ -34,6 +34,7 @@
 //! - The hash of a bank depends only on its parent, its ticks and its transactions: not on threads, nor on how the
 //!   transactions were split into batches.
 //! - A batch is committed to the state it was executed on, or not at all.
+//! - A frozen bank shows the same accounts wherever the root moves, or [`Bank::read`] says that it has expired.
 //! - A transaction lands at most once on a fork.
 //! - The stored bank changes only by [`Bank::root_batch`], so a restart finds either a complete bank or none.
 //!
@@ -51,6 +52,7 @@ mod index;
 mod inflation;
 pub mod lattice;
 mod layers;
+mod overlay;
 mod precompiles;
 mod retained;
 pub mod rules;
@@ -62,6 +64,7 @@ pub mod state_sync;
 mod status_cache;
 mod svm;
 mod transaction;
+mod undo;
 
 pub use accounts::RootedAccounts;
 pub use bank::{Bank, Executed, MarkerError, RestoreError, Shortfall, Simulation, VoteAccount, snapshot};
@@ -72,3 +75,4 @@ pub use status_cache::{STATUS_BLOCKS_MAX, Status};
 #[doc(inline)]
 pub use svm::Quote;
 pub use transaction::{verify_messages, verify_signatures};
+pub use undo::{Expired, UNDO_BYTES_MAX};

@@ -16,16 +16,20 @@ use sundog_types::{
     cost::Cost,
     executed::Reward,
     sign::Verifier,
-    store::{Batch, Space, Store, StoreError, Write},
+    store::{Batch, Space, Store, StoreError, Tenants, Write},
 };
 
 type Pairs = BTreeMap<(Space, Vec<u8>), bytes::Bytes>;
 
 /// A store that forgets when the test ends.
 #[derive(Default)]
-struct Memory(RwLock<Pairs>);
+struct Memory(RwLock<Pairs>, Tenants);
 
 impl Store for Memory {
+    fn tenants(&self) -> &Tenants {
+        &self.1
+    }
+
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<bytes::Bytes>, StoreError> {
         Ok(self.0.read().unwrap().get(&(space, key.to_vec())).cloned())
     }

@@ -5,6 +5,10 @@
 //! effects that carry a [`Batch`], and an input acknowledges them.
 
 use bytes::Bytes;
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
 
 crate::reasons! {
     /// A family of keys, with its name on disk. Each belongs to one crate, which defines its encoding.
@@ -71,6 +75,50 @@ impl Batch {
 )]
 pub struct StoreError(pub String);
 
+/// The nodes of one process that have used a store's accounts. A change of identity starts a new node on the same store,
+/// while readers still hold the old node's banks.
+#[derive(Debug, Default)]
+pub struct Tenants(Arc<TenantNumbers>);
+
+#[derive(Debug, Default)]
+struct TenantNumbers {
+    issued: AtomicU64,
+    /// The newest tenant that has begun to write.
+    writer: AtomicU64,
+}
+
+/// One of the [`Tenants`].
+#[derive(Debug)]
+pub struct Tenant {
+    all: Arc<TenantNumbers>,
+    number: u64,
+}
+
+impl Tenants {
+    /// A tenant that is newer than all others.
+    #[must_use]
+    pub fn add(&self) -> Tenant {
+        Tenant {
+            all: Arc::clone(&self.0),
+            number: self.0.issued.fetch_add(1, Ordering::SeqCst),
+        }
+    }
+}
+
+impl Tenant {
+    /// Supersedes all older tenants. Call it before accounts are written.
+    pub fn begin_writing(&self) {
+        self.all.writer.fetch_max(self.number, Ordering::SeqCst);
+    }
+
+    /// Whether a newer tenant may have changed the accounts. Ask after reading them.
+    #[must_use]
+    #[inline]
+    pub fn is_superseded(&self) -> bool {
+        self.all.writer.load(Ordering::SeqCst) > self.number
+    }
+}
+
 /// Takes a key and its value, and says whether to go on.
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> bool + 'a;
 
@@ -128,6 +176,9 @@ pub trait Store: Send + Sync {
     /// # Errors
     /// If the storage below fails; then no part of the batch is visible.
     fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError>;
+
+    /// Who uses its accounts. A store that wraps another returns those of the other.
+    fn tenants(&self) -> &Tenants;
 
     /// The memory of its write buffers and caches; 0 if that is not known.
     fn memory_bytes(&self) -> u64 {

@@ -1,12 +1,13 @@
 //! What the cheatcode methods of JSON-RPC ask of the node. The work is done in [`crate::cheats`].
 
 use super::NodeChain;
+use crate::bank_facts::read;
 use crate::cheats::{imports::Plan, network_reset};
 use crate::view::bank_at;
 use sundog_cheats::Cheat;
 use sundog_rpc::cheater::{CheatError, Cheater, Landing};
 use sundog_rpc::fork::{ForkSource, Needs, Presence};
-use sundog_rpc::{Chain as _, Commitment};
+use sundog_rpc::{Chain as _, Commitment, Expired};
 use sundog_types::{Pubkey, Slot};
 
 #[deny(clippy::missing_trait_methods)]
@@ -20,20 +21,16 @@ impl Cheater for NodeChain {
         Some(&self.client_view.as_ref()?.landing)
     }
 
-    fn network_reset(&self) -> Vec<Vec<Cheat>> {
+    fn network_reset(&self) -> Result<Vec<Vec<Cheat>>, Expired> {
         let Some(genesis) = &self.genesis else {
-            return Vec::new();
+            return Ok(Vec::new());
         };
         let view = self.view();
-        network_reset::plan(genesis, &view.confirmed, &view.peers)
+        read(&view.confirmed, |bank| network_reset::plan(genesis, bank, &view.peers))
     }
 
     fn gate_address(&self, text: &str) -> Result<Pubkey, String> {
         sundog_runtime::rules::gate_address(text, self.view().processed.rules())
-    }
-
-    fn is_protected(&self, address: &Pubkey, owner: &Pubkey) -> bool {
-        sundog_cheats::is_protected(&self.view().processed.cheat_state(), address, Some(owner))
     }
 
     fn forks(&self) -> bool {
@@ -52,11 +49,14 @@ impl Cheater for NodeChain {
     fn import(&self, needs: &Needs, commitment: Commitment) -> Result<(), CheatError> {
         let view = self.view();
         let commitment = self.served(commitment).max(Commitment::Confirmed);
+        // The confirmed bank is no older than this one, so it does not expire sooner.
         let Plan {
             mut groups,
             has_accounts,
             streamed,
-        } = self.imports.plan(bank_at(&view, commitment), &view.confirmed, needs)?;
+        } = read(bank_at(&view, commitment), |bank| {
+            self.imports.plan(bank, &view.confirmed, needs)
+        })??;
         drop(view);
         let Some(last) = groups.pop() else { return Ok(()) };
 

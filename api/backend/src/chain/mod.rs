@@ -6,6 +6,8 @@ pub mod evidence;
 mod history;
 mod rpc;
 pub mod streams;
+#[cfg(test)]
+mod tests;
 pub mod tpu;
 
 use crate::{

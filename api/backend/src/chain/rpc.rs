@@ -13,6 +13,7 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_light::prove::Evidence;
+use sundog_node::View;
 use sundog_os::clock::unix_ms;
 use sundog_reports::telemetry::Failure;
 use sundog_rpc::chain::{AirdropRefusal, Delay, SignatureStatus, Simulation, Submission, SubmitRefusal};
@@ -70,12 +71,7 @@ impl Chain for NodeChain {
     }
 
     fn bank(&self, commitment: Commitment) -> Arc<dyn BankView> {
-        let bank = Arc::clone(view::bank_at(&self.view(), self.served(commitment)));
-        Arc::new(if self.client_view.is_some() {
-            BankFacts::numbered(&bank)
-        } else {
-            BankFacts::new(bank)
-        })
+        Arc::new(self.bank_in(&self.view(), commitment))
     }
 
     fn timeline(&self) -> Arc<Timeline> {
@@ -163,26 +159,21 @@ impl Chain for NodeChain {
     }
 
     fn signature_status(&self, signature: &Signature, search_history: bool) -> Option<SignatureStatus> {
-        // A transaction that we signed on the client's behalf is on chain under another signature.
-        let signature = self.landed_signature(signature);
-        let mut status = self
-            .history
-            .signature_status(&self.view(), &signature, search_history)?;
-        let Some(client_view) = &self.client_view else {
-            return Some(status);
-        };
-        if status.commitment < self.served(Commitment::Processed) {
-            return None;
-        }
+        self.status_in(&self.view(), signature, search_history)
+    }
 
-        if client_view.pacer.is_holding(&signature) {
-            status.commitment = Commitment::Processed;
-            status.confirmations = 0;
-        }
-        Some(SignatureStatus {
-            slot: self.number(status.slot)?,
-            ..status
-        })
+    fn signature_statuses(
+        &self,
+        signatures: &[Signature],
+        search_history: bool,
+        commitment: Commitment,
+    ) -> (Slot, Vec<Option<SignatureStatus>>) {
+        let view = self.view();
+        let status = |signature| self.status_in(&view, signature, search_history);
+        (
+            self.bank_in(&view, commitment).slot(),
+            signatures.iter().map(status).collect(),
+        )
     }
 
     fn status_delay(&self, signature: &Signature) -> Option<Delay> {
@@ -302,6 +293,36 @@ impl Chain for NodeChain {
 }
 
 impl NodeChain {
+    fn bank_in(&self, view: &View, commitment: Commitment) -> BankFacts {
+        let bank = view::bank_at(view, self.served(commitment));
+        if self.client_view.is_some() {
+            BankFacts::numbered(bank)
+        } else {
+            BankFacts::new(Arc::clone(bank))
+        }
+    }
+
+    fn status_in(&self, view: &View, signature: &Signature, search_history: bool) -> Option<SignatureStatus> {
+        // A transaction that we signed on the client's behalf is on chain under another signature.
+        let signature = self.landed_signature(signature);
+        let mut status = self.history.signature_status(view, &signature, search_history)?;
+        let Some(client_view) = &self.client_view else {
+            return Some(status);
+        };
+        if status.commitment < self.served(Commitment::Processed) {
+            return None;
+        }
+
+        if client_view.pacer.is_holding(&signature) {
+            status.commitment = Commitment::Processed;
+            status.confirmations = 0;
+        }
+        Some(SignatureStatus {
+            slot: self.number(status.slot)?,
+            ..status
+        })
+    }
+
     /// Whether confirmations are held back until their slot ends. Ending a slot takes a cheat, so we need the authority.
     fn paces_confirmations(&self) -> bool {
         self.cheater().is_some() && self.view().confirmed.cheats().settings().paces_confirmations

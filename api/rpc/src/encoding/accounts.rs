@@ -1,7 +1,12 @@
 //! Accounts as text.
 
 use super::{older, tokens::Token};
-use crate::{chain::BankView, error::RpcError, idl::registry, text::Writer};
+use crate::{
+    chain::BankView,
+    error::{Expired, RpcError},
+    idl::registry,
+    text::Writer,
+};
 use base64::{Engine, display::Base64Display, prelude::BASE64_STANDARD};
 use serde::{Serialize, Serializer};
 use solana_account::{AccountSharedData, ReadableAccount};
@@ -131,7 +136,7 @@ pub(crate) fn show_account<'a>(
         UiAccountEncoding::Base58 => Data::Base58(base58(data)?),
         UiAccountEncoding::Base64 => Data::Base64(data),
         UiAccountEncoding::Base64Zstd => compress(data).map_or(Data::Base64(data), Data::Packed),
-        UiAccountEncoding::JsonParsed => parsed(bank, address, account).map_or(Data::Base64(data), Data::Parsed),
+        UiAccountEncoding::JsonParsed => parsed(bank, address, account)?.map_or(Data::Base64(data), Data::Parsed),
     };
     let space = account.data().len();
     Ok(Shown { account, data, space })
@@ -145,11 +150,17 @@ fn compress(data: &[u8]) -> std::io::Result<Vec<u8>> {
 }
 
 /// What the account holds, if it belongs to a program that Agave's decoder knows or that has a registered IDL.
-fn parsed(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedData) -> Option<ParsedAccount> {
+pub(crate) fn parsed(
+    bank: &dyn BankView,
+    address: &Pubkey,
+    account: &AccountSharedData,
+) -> Result<Option<ParsedAccount>, Expired> {
     let owner = account.owner();
-    let token = is_known_spl_token_id(owner)
-        .then(|| Token::held(bank, account.data()))
-        .flatten();
+    let token = if is_known_spl_token_id(owner) {
+        Token::held(bank, account.data())?
+    } else {
+        None
+    };
     let additional = AccountAdditionalDataV3 {
         spl_token_additional_data: token.map(|token| token.shown),
     };
@@ -159,7 +170,7 @@ fn parsed(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedData) ->
     if bank.follows_3_1() {
         older::complete(&mut parsed, account.data());
     }
-    Some(parsed)
+    Ok(Some(parsed))
 }
 
 /// An account in the requested encoding, as a JSON value.

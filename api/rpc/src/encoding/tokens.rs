@@ -1,6 +1,6 @@
 //! SPL tokens: accounts, mints, and amounts as their mints want them to be shown.
 
-use crate::chain::BankView;
+use crate::{chain::BankView, error::Expired};
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_account_decoder::{
     parse_account_data::SplTokenAdditionalDataV2,
@@ -34,12 +34,14 @@ pub(crate) struct Token {
 
 impl Token {
     /// Reads an initialised mint, with or without extensions.
-    pub(crate) fn parse(bank: &dyn BankView, data: &[u8]) -> Option<Self> {
-        let mint = StateWithExtensions::<Mint>::unpack(data).ok()?;
+    pub(crate) fn parse(bank: &dyn BankView, data: &[u8]) -> Result<Option<Self>, Expired> {
+        let Ok(mint) = StateWithExtensions::<Mint>::unpack(data) else {
+            return Ok(None);
+        };
         let interest = mint.get_extension::<InterestBearingConfig>().ok();
         let scale = mint.get_extension::<ScaledUiAmountConfig>().ok();
         let now = if interest.is_some() || scale.is_some() {
-            time_of(bank)
+            time_of(bank)?
         } else {
             0
         };
@@ -48,16 +50,19 @@ impl Token {
             interest_bearing_config: interest.map(|config| (*config, now)),
             scaled_ui_amount_config: scale.map(|config| (*config, now)),
         };
-        Some(Self {
+        Ok(Some(Self {
             supply: mint.base.supply,
             shown,
-        })
+        }))
     }
 
     /// The token that the token account with this data holds.
-    pub(crate) fn held(bank: &dyn BankView, data: &[u8]) -> Option<Self> {
-        let mint = bank.account(&get_token_account_mint(data)?)?;
-        Self::parse(bank, mint.data())
+    pub(crate) fn held(bank: &dyn BankView, data: &[u8]) -> Result<Option<Self>, Expired> {
+        let Some(address) = get_token_account_mint(data) else {
+            return Ok(None);
+        };
+        bank.account(&address)?
+            .map_or(Ok(None), |mint| Self::parse(bank, mint.data()))
     }
 
     /// An amount in every form that callers use.
@@ -76,21 +81,24 @@ pub(crate) fn token_balance(
     bank: &dyn BankView,
     place: usize,
     account: &AccountSharedData,
-) -> Option<UiTransactionTokenBalance> {
-    let held = Some(account).filter(|account| is_known_spl_token_id(account.owner()))?;
-    let held = token_account(held.data())?;
-    Some(UiTransactionTokenBalance {
-        account_index: u8::try_from(place).ok()?,
+) -> Result<Option<UiTransactionTokenBalance>, Expired> {
+    let held = token_account(account.data()).filter(|_| is_known_spl_token_id(account.owner()));
+    let (Some(held), Ok(account_index)) = (held, u8::try_from(place)) else {
+        return Ok(None);
+    };
+    let balance = |token: Token| UiTransactionTokenBalance {
+        account_index,
         mint: held.mint.to_string(),
-        ui_token_amount: plain_amount(held.amount, Token::held(bank, account.data())?.shown.decimals),
+        ui_token_amount: plain_amount(held.amount, token.shown.decimals),
         owner: OptionSerializer::Some(held.owner.to_string()),
         program_id: OptionSerializer::Some(account.owner().to_string()),
-    })
+    };
+    Ok(Token::held(bank, account.data())?.map(balance))
 }
 
 /// The time on the chain, in seconds since the Unix epoch.
-fn time_of(bank: &dyn BankView) -> i64 {
-    let clock = bank.account(&Pubkey::new_from_array(solana_sdk_ids::sysvar::clock::ID.to_bytes()));
+fn time_of(bank: &dyn BankView) -> Result<i64, Expired> {
+    let clock = bank.account(&Pubkey::new_from_array(solana_sdk_ids::sysvar::clock::ID.to_bytes()))?;
     let clock = clock.and_then(|clock| bincode::deserialize::<Clock>(clock.data()).ok());
-    clock.map_or(0, |clock| clock.unix_timestamp)
+    Ok(clock.map_or(0, |clock| clock.unix_timestamp))
 }

@@ -1,6 +1,7 @@
 //! The accounts that a request touches, and the one way to fetch them.
 
 use super::{Needs, Presence, Scan, transaction};
+use crate::error::Expired;
 use crate::{Chain, Commitment, Origin, RpcError, cheater::Cheater};
 use solana_message::VersionedMessage;
 use solana_transaction_error::TransactionError;
@@ -56,7 +57,9 @@ impl Footprint {
     #[must_use]
     pub fn needs_source(&self, chain: &dyn Chain) -> bool {
         let Some(cheater) = forking(chain) else { return false };
-        let (needs, table_error) = self.resolve(chain);
+        let Ok((needs, table_error)) = self.resolve(chain) else {
+            return true;
+        };
         let is_unknown = |address| cheater.presence(address, self.commitment) != Presence::Known;
         self.scan.is_some() || table_error.is_some() || needs.all().any(is_unknown)
     }
@@ -69,13 +72,13 @@ impl Footprint {
         let Some(cheater) = forking(chain) else { return Ok(()) };
         let import = |needs| import_unknown(cheater, needs, self.commitment, origin);
 
-        let (needs, table_error) = self.resolve(chain);
+        let (needs, table_error) = self.resolve(chain)?;
         import(needs)?;
 
         // The accounts in a lookup table are known only once the table is here. A transaction whose table is still
         // incomplete must not go on, or it could land later with accounts that were never fetched.
         if table_error.is_some() {
-            let (needs, table_error) = self.resolve(chain);
+            let (needs, table_error) = self.resolve(chain)?;
             if let Some(error) = table_error {
                 return Err(RpcError::invalid_params(format!("invalid transaction: {error}")));
             }
@@ -95,15 +98,15 @@ impl Footprint {
     }
 
     /// The addresses that are known so far, and the error of a lookup table that hides others.
-    fn resolve(&self, chain: &dyn Chain) -> (Needs, Option<TransactionError>) {
+    fn resolve(&self, chain: &dyn Chain) -> Result<(Needs, Option<TransactionError>), Expired> {
         let mut needs = self.needs.clone();
         let mut table_error = None;
         for message in &self.messages {
-            if let Err(error) = transaction::add_needs(chain, message, &mut needs) {
+            if let Err(error) = transaction::add_needs(chain, message, &mut needs)? {
                 table_error = Some(error);
             }
         }
-        (needs, table_error)
+        Ok((needs, table_error))
     }
 }
 

@@ -1,8 +1,9 @@
 //! The accounts that a transaction needs from a fork's source.
 
 use super::Needs;
+use crate::error::Expired;
 use crate::{Chain, Commitment};
-use solana_account::ReadableAccount as _;
+use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_address_lookup_table_interface::state::AddressLookupTable;
 use solana_message::{VersionedMessage, v0::MessageAddressTableLookup};
 use solana_sdk_ids::{address_lookup_table, system_program};
@@ -19,11 +20,19 @@ pub(super) fn add_needs(
     chain: &dyn Chain,
     message: &VersionedMessage,
     needs: &mut Needs,
-) -> Result<(), TransactionError> {
+) -> Result<Result<(), TransactionError>, Expired> {
     let lookups = message.address_table_lookups().unwrap_or_default();
     needs.read.extend(lookups.iter().map(|lookup| lookup.account_key));
 
-    let loaded = look_up(chain, lookups);
+    let mut tables = Vec::new();
+    for lookup in lookups {
+        let read = |commitment| chain.bank(commitment).account(&lookup.account_key);
+        tables.push(match read(Commitment::Processed)? {
+            Some(table) => Some(table),
+            None => read(Commitment::Confirmed)?,
+        });
+    }
+    let loaded = look_up(lookups, tables);
     let mut keys = message.static_account_keys().to_vec();
     keys.extend(loaded.iter().flatten());
 
@@ -35,17 +44,18 @@ pub(super) fn add_needs(
             needs.read.insert(key);
         }
     }
-    loaded.map(drop)
+    Ok(loaded.map(drop))
 }
 
 /// The addresses that lookups select, writable ones first. Entries that are still warming up count, because the
 /// transaction can land once they are active.
-fn look_up(chain: &dyn Chain, lookups: &[MessageAddressTableLookup]) -> Result<Vec<Pubkey>, TransactionError> {
+fn look_up(
+    lookups: &[MessageAddressTableLookup],
+    tables: Vec<Option<AccountSharedData>>,
+) -> Result<Vec<Pubkey>, TransactionError> {
     let mut writable = Vec::new();
     let mut readonly = Vec::new();
-    for lookup in lookups {
-        let read = |commitment| chain.bank(commitment).account(&lookup.account_key);
-        let account = read(Commitment::Processed).or_else(|| read(Commitment::Confirmed));
+    for (lookup, account) in lookups.iter().zip(tables) {
         let account = account.ok_or(TransactionError::AddressLookupTableNotFound)?;
         if *account.owner() != address_lookup_table::ID {
             return Err(TransactionError::InvalidAddressLookupTableOwner);

@@ -4,6 +4,7 @@
 //! and an account is decoded by the newest one that fits its data.
 
 use super::{IDL_BYTES_MAX, Idl};
+use crate::error::Expired;
 use crate::{BankView, RpcError};
 use convert_case::{Case, Casing as _};
 use serde_json::Value;
@@ -35,11 +36,11 @@ static CACHE: Mutex<VecDeque<(blake3::Hash, Versions)>> = Mutex::new(VecDeque::n
 
 impl Versions {
     /// The IDLs that are registered for a program.
-    pub(crate) fn of(bank: &dyn BankView, program: &Pubkey) -> Self {
-        match bank.account(&address_of(program)) {
+    pub(crate) fn of(bank: &dyn BankView, program: &Pubkey) -> Result<Self, Expired> {
+        Ok(match bank.account(&address_of(program))? {
             Some(account) if *account.owner() == OWNER => Self::cached(account.data()),
             _ => Self::default(),
-        }
+        })
     }
 
     fn cached(data: &[u8]) -> Self {
@@ -131,24 +132,27 @@ fn address_of(program: &Pubkey) -> Pubkey {
 }
 
 /// An account as `jsonParsed` shows it, by the newest IDL of its owner that accounts for all of its data.
-pub(crate) fn parse_account(bank: &dyn BankView, account: &AccountSharedData) -> Option<ParsedAccount> {
+pub(crate) fn parse_account(
+    bank: &dyn BankView,
+    account: &AccountSharedData,
+) -> Result<Option<ParsedAccount>, Expired> {
     if account.data().is_empty() {
-        return None;
+        return Ok(None);
     }
-    for idl in Versions::of(bank, account.owner()).active(bank.slot().get()) {
+    for idl in Versions::of(bank, account.owner())?.active(bank.slot().get()) {
         let Ok(decoded) = idl.decode_account(account.data()) else {
             continue;
         };
         if decoded.rest.iter().all(|byte| *byte == 0) {
             let program = idl.name().to_case(Case::Kebab);
-            return Some(ParsedAccount {
+            return Ok(Some(ParsedAccount {
                 program,
                 parsed: decoded.value,
                 space: account.data().len() as u64,
-            });
+            }));
         }
     }
-    None
+    Ok(None)
 }
 
 #[cfg(test)]

@@ -45,7 +45,7 @@ pub(super) fn get_balance(chain: &dyn Chain, mut params: Params) -> Result<Value
     with_context(
         chain,
         bank.slot().get(),
-        bank.account(&address).map_or(0, |account| account.lamports()),
+        bank.account(&address)?.map_or(0, |account| account.lamports()),
     )
 }
 
@@ -79,19 +79,21 @@ pub(super) fn get_largest_accounts(chain: &dyn Chain, mut params: Params) -> Res
     params.arity(0, 1)?;
     let config: RpcLargestAccountsConfig = params.config(0)?;
     let bank = chain.bank(Commitment::of(config.commitment));
-    let clock = clock(&*bank).unwrap_or_default();
+    let clock = clock(&*bank)?.unwrap_or_default();
     let largest = match config.filter {
-        None => bank.largest(Measure::Lamports, LARGEST_ACCOUNTS, &|_| true),
-        Some(RpcLargestAccountsFilter::Circulating) => bank.largest(Measure::Lamports, LARGEST_ACCOUNTS, &|account| {
-            !is_locked(account, &clock)
-        }),
+        None => bank.largest(Measure::Lamports, LARGEST_ACCOUNTS, &|_| true)?,
+        Some(RpcLargestAccountsFilter::Circulating) => {
+            bank.largest(Measure::Lamports, LARGEST_ACCOUNTS, &|account| {
+                !is_locked(account, &clock)
+            })?
+        }
         Some(RpcLargestAccountsFilter::NonCirculating) => {
             let mut locked = Vec::new();
             let is_wanted = |account: &AccountSharedData| is_locked(account, &clock);
             bank.accounts_of(
                 &stake::ID,
                 &mut Measure::Lamports.collector(&mut locked, LARGEST_ACCOUNTS, &is_wanted),
-            );
+            )?;
             locked
         }
     };
@@ -180,7 +182,7 @@ impl View {
     }
 
     fn write_at(self, text: &mut Writer, bank: &dyn BankView, address: &Pubkey) -> Result<(), RpcError> {
-        match bank.account(address) {
+        match bank.account(address)? {
             Some(account) => self.write(text, bank, (address, &account)),
             None => text.raw("null"),
         }
@@ -279,7 +281,7 @@ pub(super) fn scan(
             }
         }
         room && text.is_wanted()
-    });
+    })?;
     if bytes > SCAN_BYTES_MAX {
         return Err(RpcError::new(
             error::SCAN_ERROR,

@@ -81,7 +81,7 @@ pub(super) fn get_fee_for_message(chain: &dyn Chain, mut params: Params) -> Resu
     let message = decode_message(chain.node(), &params.take::<String>(0)?)?;
     let config: RpcContextConfig = params.config(1)?;
     let bank = bank_of(chain, config.commitment, config.min_context_slot)?;
-    with_context(chain, bank.slot().get(), bank.fee_for_message(&message))
+    with_context(chain, bank.slot().get(), bank.fee_for_message(&message)?)
 }
 
 /// `getMinimumBalanceForRentExemption`

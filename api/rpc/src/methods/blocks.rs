@@ -102,7 +102,7 @@ pub(crate) fn write_block(
             text.raw(",")?;
         }
     }
-    let unit = CommissionUnit::of_block(slot, &meta.rewards, || chain.bank(Commitment::Processed));
+    let unit = CommissionUnit::of_block(slot, &meta.rewards, || chain.bank(Commitment::Processed))?;
     let fields = UiConfirmedBlock {
         previous_blockhash: meta.previous_blockhash.to_string(),
         blockhash: meta.blockhash.to_string(),
@@ -178,11 +178,14 @@ pub(super) fn get_block_time(chain: &dyn Chain, mut params: Params) -> Result<Va
     // A node that started from a snapshot has a bank for its root, but no block.
     let from_bank = || {
         let banks = [Commitment::Processed, Commitment::Confirmed, Commitment::Finalized].map(|each| chain.bank(each));
-        let bank = banks.into_iter().find(|bank| bank.slot() == slot)?;
-        Some(super::clock(&*bank)?.unix_timestamp)
+        let bank = banks.into_iter().find(|bank| bank.slot() == slot);
+        bank.map_or(Ok(None), |bank| super::clock(&*bank))
     };
-    match history.block_time(slot).filter(|_| is_live).or_else(from_bank) {
-        Some(time) => Ok(json!(time)),
+    if let Some(time) = history.block_time(slot).filter(|_| is_live) {
+        return Ok(json!(time));
+    }
+    match from_bank()? {
+        Some(clock) => Ok(json!(clock.unix_timestamp)),
         None => Err(missing(chain, slot, finalized)),
     }
 }

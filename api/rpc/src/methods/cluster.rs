@@ -70,7 +70,7 @@ pub(super) fn get_ag_genesis_cert(chain: &dyn Chain, mut params: Params) -> Resu
     let account = solana_account::Account::from(
         chain
             .bank(crate::Commitment::Finalized)
-            .account(&address)
+            .account(&address)?
             .unwrap_or_default(),
     );
     Ok(genesis_certificate(&mut Reader::new(&account.data)).unwrap_or_default())
@@ -98,7 +98,7 @@ pub(super) fn get_metrics_port(chain: &dyn Chain, mut params: Params) -> Result<
 /// `getGenesisHash`
 pub(super) fn get_genesis_hash(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
-    let alias = crate::genesis_alias::of(chain);
+    let alias = crate::genesis_alias::of(chain)?;
     Ok(json!(alias.as_ref().unwrap_or(&chain.node().genesis_hash).to_string()))
 }
 

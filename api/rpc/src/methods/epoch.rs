@@ -2,7 +2,7 @@
 
 use super::with_context;
 use crate::{
-    chain::Chain,
+    chain::{BankView, Chain},
     commitment::Commitment,
     error::{IDENTITY_NOT_SCHEDULED, RpcError},
     params::{Params, bank_of, parse_address},
@@ -167,7 +167,8 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
     let config: RpcBlockProductionConfig = params.config(0)?;
     let only = config.identity.as_deref().map(parse_address).transpose()?;
     let commitment = Commitment::of(config.commitment);
-    let tip = chain.bank(commitment).slot().get();
+    let bank = chain.bank(commitment);
+    let tip = bank.slot().get();
     let leaders = chain.leaders();
     let schedule = leaders.epoch_schedule();
     let (first, last) = match config.range {
@@ -190,7 +191,7 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
         )));
     }
     let mut by_identity = BTreeMap::<Pubkey, (u64, u64)>::new();
-    let made = produced(chain, first..=last, commitment)?;
+    let made = produced(chain, &*bank, first..=last, commitment)?;
     let mut epoch: Option<(Epoch, &LeaderSchedule)> = None;
     let timeline = chain.timeline();
     for slot in first..=last {
@@ -212,8 +213,13 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
 }
 
 /// The slots in a range that have a block, ascending. The SlotHistory sysvar also knows those that the ledger has purged.
-fn produced(chain: &dyn Chain, range: RangeInclusive<u64>, commitment: Commitment) -> Result<Vec<Slot>, RpcError> {
-    let account = chain.bank(commitment).account(&sysvar::slot_history::ID);
+fn produced(
+    chain: &dyn Chain,
+    bank: &dyn BankView,
+    range: RangeInclusive<u64>,
+    commitment: Commitment,
+) -> Result<Vec<Slot>, RpcError> {
+    let account = bank.account(&sysvar::slot_history::ID)?;
     let Some(history) = account.and_then(|account| bincode::deserialize::<SlotHistory>(account.data()).ok()) else {
         return Ok(chain.history().slots(range, commitment, PRODUCTION_SLOTS_MAX as usize));
     };

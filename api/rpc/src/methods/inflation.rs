@@ -66,7 +66,8 @@ pub(super) fn get_inflation_reward(chain: &dyn Chain, mut params: Params, text: 
     let paid = paid_for(chain, epoch, commitment)?;
     if epoch == previous
         && addresses.iter().any(|address| !paid.contains_key(address))
-        && let Some(error) = still_paying(&*bank)
+        && let Some(sysvar) = bank.account(&epoch_rewards::ID)?
+        && let Some(error) = still_paying(&*bank, sysvar.data())
     {
         return Err(error);
     }
@@ -74,11 +75,10 @@ pub(super) fn get_inflation_reward(chain: &dyn Chain, mut params: Params, text: 
 }
 
 /// The error for a bank that has not paid all stake rewards yet, where `null` would wrongly mean "earned nothing".
-fn still_paying(bank: &dyn BankView) -> Option<RpcError> {
-    let sysvar = bank.account(&epoch_rewards::ID)?;
+fn still_paying(bank: &dyn BankView, sysvar: &[u8]) -> Option<RpcError> {
     // The sysvar starts with these two numbers and ends with its `active` flag.
-    let (first_height, partitions): (u64, u64) = bincode::deserialize(sysvar.data()).ok()?;
-    sysvar.data().last().filter(|active| **active == 1)?;
+    let (first_height, partitions): (u64, u64) = bincode::deserialize(sysvar).ok()?;
+    sysvar.last().filter(|active| **active == 1)?;
     let slot = bank.slot();
     let data = json!({
         "currentBlockHeight": bank.block_height(),
@@ -126,7 +126,7 @@ fn paid_for(
             break;
         };
         let rewards = block.meta.rewards.iter();
-        let unit = CommissionUnit::of_block(slot, &block.meta.rewards, || chain.bank(Commitment::Processed));
+        let unit = CommissionUnit::of_block(slot, &block.meta.rewards, || chain.bank(Commitment::Processed))?;
         let before = paid.len();
         for reward in rewards.filter(|reward| {
             matches!(

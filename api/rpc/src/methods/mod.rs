@@ -22,7 +22,7 @@ mod votes;
 
 use crate::{
     chain::{BankView, Chain},
-    error::RpcError,
+    error::{Expired, RpcError},
     params::Params,
     profiles::Profiles,
     text::Writer,
@@ -235,8 +235,9 @@ fn write_with_context(
 }
 
 /// A bank's Clock sysvar.
-fn clock(bank: &dyn BankView) -> Option<Clock> {
-    bincode::deserialize(bank.account(&solana_sdk_ids::sysvar::clock::ID)?.data()).ok()
+fn clock(bank: &dyn BankView) -> Result<Option<Clock>, Expired> {
+    let account = bank.account(&solana_sdk_ids::sysvar::clock::ID)?;
+    Ok(account.and_then(|account| bincode::deserialize(account.data()).ok()))
 }
 
 /// A value as JSON.

@@ -13,7 +13,7 @@ use crate::{
         transactions::recorded,
         wire::{DecodedTransaction, decode_transaction},
     },
-    error::{self, RpcError},
+    error::{self, Expired, RpcError},
     params::{Params, bank_at, parse_addresses, parse_hash},
     profiles::{Profiles, Subject},
     text::Writer,
@@ -173,10 +173,12 @@ impl SendRequest {
             ..
         } = self;
         // A transaction that no block can hold is not waited for.
-        let can_land =
-            || chain.is_signed(&decoded.transaction) && bank.simulate_internally(&decoded.transaction).outcome.is_ok();
-        let confirms =
-            landing(chain).filter(|landing| landing.confirms_sends() && (!config.skip_preflight || can_land()));
+        let mut confirms = landing(chain).filter(|landing| landing.confirms_sends());
+        if confirms.is_some() && config.skip_preflight {
+            let can_land = chain.is_signed(&decoded.transaction)
+                && bank.simulate_internally(&decoded.transaction)?.outcome.is_ok();
+            confirms = confirms.filter(|_| can_land);
+        }
 
         let submission = Submission {
             last_valid_block_height: bank.last_valid_block_height(decoded.transaction.message.recent_blockhash()),
@@ -197,8 +199,11 @@ impl SendRequest {
                 loaded: &loaded,
                 has_instructions,
             };
-            profiles.keep_sent(subject, simulated);
+            // The transaction is on its way, so the call must not fail. Without this, its profile comes from the ledger.
+            let _ = profiles.keep_sent(subject, simulated);
         }
+        // A bank that is held during the wait would keep every block that is rooted meanwhile.
+        drop(bank);
         if let Some(landing) = confirms {
             landing.await_confirmation(&signature);
         }
@@ -211,11 +216,16 @@ impl SendRequest {
         let simulation = if self.would_succeed.is_some() || chain.is_signed(transaction) {
             healthy(chain).inspect_err(|why| chain.refused(transaction, why))?;
             // Nobody reads the logs of a success, so only a failure runs again to record them.
-            let alone = || self.bank.would_succeed(std::slice::from_ref(transaction))[0];
-            if chain.cheater().is_none() && self.would_succeed.or_else(alone) == Some(true) {
-                return Ok(None);
+            if chain.cheater().is_none() {
+                let would_succeed = match self.would_succeed {
+                    Some(known) => Some(known),
+                    None => self.bank.would_succeed(std::slice::from_ref(transaction))?[0],
+                };
+                if would_succeed == Some(true) {
+                    return Ok(None);
+                }
             }
-            self.bank.simulate(transaction)
+            self.bank.simulate(transaction)?
         } else {
             Simulation::refused(TransactionError::SignatureFailure)
         };
@@ -241,8 +251,10 @@ pub(super) fn sanitize(
         .message
         .address_table_lookups()
         .filter(|lookups| !lookups.is_empty());
-    let loaded = lookups.map(|lookups| bank.load_addresses(lookups)).transpose();
-    let loaded = loaded.map_err(|error| invalid(&TransactionError::from(error)))?;
+    let loaded = lookups.map(|lookups| bank.load_addresses(lookups)).transpose()?;
+    let loaded = loaded
+        .transpose()
+        .map_err(|error| invalid(&TransactionError::from(error)))?;
     Ok((signature, loaded.unwrap_or_default()))
 }
 
@@ -354,7 +366,7 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
     let simulation = if config.sig_verify && !chain.is_signed(&decoded.transaction) {
         Simulation::refused(TransactionError::SignatureFailure)
     } else {
-        bank.simulate(&decoded.transaction)
+        bank.simulate(&decoded.transaction)?
     };
     let mut held = answer.borrow(0)?;
     let mut result = simulation_result(chain, &simulation, &decoded, config.inner_instructions);
@@ -365,7 +377,7 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
         .is_err_and(|error| *error != TransactionError::SignatureFailure)
     {
         let keys = AccountKeys::new(decoded.transaction.message.static_account_keys(), Some(&loaded));
-        show_balances(&*bank, &keys, &mut result);
+        show_balances(&*bank, &keys, &mut result)?;
     }
     if let Some(wanted) = config.accounts {
         let message = &decoded.transaction.message;
@@ -380,16 +392,21 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
 }
 
 /// Shows what the accounts of a transaction have that was refused before it ran.
-fn show_balances(bank: &dyn BankView, keys: &AccountKeys<'_>, result: &mut RpcSimulateTransactionResult) {
-    let accounts: Vec<_> = keys.iter().map(|key| bank.account(key).unwrap_or_default()).collect();
-    let lamports: Vec<u64> = accounts.iter().map(ReadableAccount::lamports).collect();
-    let tokens = accounts
-        .iter()
-        .enumerate()
-        .filter_map(|(place, account)| token_balance(bank, place, account));
-    let tokens: Vec<_> = tokens.collect();
+fn show_balances(
+    bank: &dyn BankView,
+    keys: &AccountKeys<'_>,
+    result: &mut RpcSimulateTransactionResult,
+) -> Result<(), Expired> {
+    let mut lamports = Vec::new();
+    let mut tokens = Vec::new();
+    for (place, key) in keys.iter().enumerate() {
+        let account = bank.account(key)?.unwrap_or_default();
+        lamports.push(account.lamports());
+        tokens.extend(token_balance(bank, place, &account)?);
+    }
     (result.pre_balances, result.post_balances) = (Some(lamports.clone()), Some(lamports));
     (result.pre_token_balances, result.post_token_balances) = (Some(tokens.clone()), Some(tokens));
+    Ok(())
 }
 
 /// The requested accounts as they are after the transaction, also those that it does not name: at most `max`, and their memory is charged.
@@ -415,10 +432,11 @@ fn accounts_after(
     }
     let shown = addresses.iter().map(|address| {
         let after = simulation.accounts.iter().find(|(key, _)| key == address);
-        let Some(account) = after
-            .map(|(_, account)| account.clone())
-            .or_else(|| bank.account(address))
-        else {
+        let account = match after {
+            Some((_, account)) => Some(account.clone()),
+            None => bank.account(address)?,
+        };
+        let Some(account) = account else {
             return Ok(None);
         };
         // In base64 it is a third longer.

@@ -4,7 +4,7 @@ use super::{clock, write_with_context};
 use crate::{
     chain::{BankView, Chain},
     commitment::Commitment,
-    error::RpcError,
+    error::{Expired, RpcError},
     params::Params,
     text::Writer,
 };
@@ -23,8 +23,8 @@ pub(super) fn is_locked(account: &AccountSharedData, clock: &Clock) -> bool {
 }
 
 /// Adds up the locked accounts, and calls `visit` with each until it returns `false`.
-fn locked_lamports(bank: &dyn BankView, mut visit: impl FnMut(&Pubkey) -> bool) -> u64 {
-    let clock = clock(bank).unwrap_or_default();
+fn locked_lamports(bank: &dyn BankView, mut visit: impl FnMut(&Pubkey) -> bool) -> Result<u64, Expired> {
+    let clock = clock(bank)?.unwrap_or_default();
     let mut lamports = 0_u64;
     bank.accounts_of(&stake::ID, &mut |address, account| {
         if !is_locked(account, &clock) {
@@ -32,13 +32,13 @@ fn locked_lamports(bank: &dyn BankView, mut visit: impl FnMut(&Pubkey) -> bool) 
         }
         lamports = lamports.saturating_add(account.lamports());
         visit(address)
-    });
-    lamports
+    })?;
+    Ok(lamports)
 }
 
 /// The circulating supply in lamports.
-pub(crate) fn circulating_supply(bank: &dyn BankView) -> u64 {
-    bank.capitalization().saturating_sub(locked_lamports(bank, |_| true))
+pub(crate) fn circulating_supply(bank: &dyn BankView) -> Result<u64, Expired> {
+    Ok(bank.capitalization().saturating_sub(locked_lamports(bank, |_| true)?))
 }
 
 /// `getSupply`. Addresses go straight into the response, so the client's memory budget bounds them.
@@ -56,7 +56,7 @@ pub(super) fn get_supply(chain: &dyn Chain, mut params: Params, text: &mut Write
                 separator = ",";
             }
             written.is_ok()
-        });
+        })?;
         written?;
         text.raw("],")?;
         let total = bank.capitalization();

@@ -34,7 +34,7 @@ pub(super) fn get_token_account_balance(chain: &dyn Chain, mut params: Params) -
     let config = params.take::<Option<CommitmentConfig>>(1)?;
     let bank = chain.bank(Commitment::of(config));
     let account = bank
-        .account(&address)
+        .account(&address)?
         .ok_or_else(|| invalid("could not find account"))?;
     let token = Some(&account).filter(|account| is_token_program(account.owner()));
     let token = token.and_then(|account| token_account(account.data()));
@@ -50,12 +50,12 @@ pub(super) fn get_token_supply(chain: &dyn Chain, mut params: Params) -> Result<
     let config = params.take::<Option<CommitmentConfig>>(1)?;
     let bank = chain.bank(Commitment::of(config));
     let account = bank
-        .account(&address)
+        .account(&address)?
         .ok_or_else(|| invalid("could not find account"))?;
     if !is_token_program(account.owner()) {
         return Err(invalid("not a Token mint"));
     }
-    let token = Token::parse(&*bank, account.data()).ok_or_else(|| invalid("mint could not be unpacked"))?;
+    let token = Token::parse(&*bank, account.data())?.ok_or_else(|| invalid("mint could not be unpacked"))?;
     with_context(chain, bank.slot().get(), token.amount(token.supply))
 }
 
@@ -67,7 +67,7 @@ pub(super) fn get_token_largest_accounts(chain: &dyn Chain, mut params: Params) 
     let bank = chain.bank(Commitment::of(config));
     let token = token_of(&*bank, &address)?;
     let is_initialized = |account: &AccountSharedData| token_account(account.data()).is_some();
-    let largest = bank.largest(Measure::Tokens(address), LARGEST_ACCOUNTS, &is_initialized);
+    let largest = bank.largest(Measure::Tokens(address), LARGEST_ACCOUNTS, &is_initialized)?;
     let named = largest.iter().map(|rank| RpcTokenAccountBalance {
         address: rank.address().to_string(),
         amount: token.amount(rank.amount),
@@ -114,7 +114,7 @@ fn token_accounts(
         }
         RpcTokenAccountsFilter::Mint(text) => {
             let mint = parse_address(&text)?;
-            let account = bank.account(&mint).ok_or_else(|| invalid("could not find mint"))?;
+            let account = bank.account(&mint)?.ok_or_else(|| invalid("could not find mint"))?;
             // Here Agave looks at the data before it looks at the owner.
             unpacked(&*bank, &account)?;
             if !is_token_program(account.owner()) {
@@ -132,7 +132,7 @@ fn token_accounts(
 }
 
 fn token_of(bank: &dyn BankView, mint: &Pubkey) -> Result<Token, RpcError> {
-    let account = bank.account(mint).ok_or_else(|| invalid("could not find mint"))?;
+    let account = bank.account(mint)?.ok_or_else(|| invalid("could not find mint"))?;
     if !is_token_program(account.owner()) {
         return Err(invalid("not a Token mint"));
     }
@@ -140,7 +140,7 @@ fn token_of(bank: &dyn BankView, mint: &Pubkey) -> Result<Token, RpcError> {
 }
 
 fn unpacked(bank: &dyn BankView, mint: &AccountSharedData) -> Result<Token, RpcError> {
-    Token::parse(bank, mint.data()).ok_or_else(|| invalid("Token mint could not be unpacked"))
+    Token::parse(bank, mint.data())?.ok_or_else(|| invalid("Token mint could not be unpacked"))
 }
 
 fn invalid(what: &str) -> RpcError {

@@ -55,10 +55,14 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text
     } else {
         Commitment::Processed
     };
-    let searched = bank_at(chain, at_least, config.min_context_slot)?.slot().get();
+    let (searched, found) = chain.signature_statuses(&signatures, config.search_transaction_history, at_least);
+    let searched = searched.get();
+    if config.min_context_slot > Some(searched) {
+        return Err(RpcError::min_context_slot(searched));
+    }
     let landing = chain.cheater().and_then(Cheater::landing);
-    let statuses = signatures.iter().map(|signature| {
-        let found = chain.signature_status(signature, config.search_transaction_history)?;
+    let statuses = signatures.iter().zip(found).map(|(signature, found)| {
+        let found = found?;
         if let (Commitment::Confirmed, Some(landing)) = (found.commitment, landing) {
             landing.note_poll(signature);
         }

@@ -4,7 +4,7 @@ use crate::commitment::Commitment;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_ledger::FrozenBlock;
 use sundog_types::{
-    Signature, Slot,
+    Pubkey, Signature, Slot,
     bounded::{BoundedMap, Evict},
 };
 
@@ -31,6 +31,16 @@ pub(super) struct Fresh {
     pub(super) fingerprints: Vec<Arc<[u64]>>,
     /// Whether these are all blocks between the last tip and this one, so that no other account changed.
     pub(super) whole: bool,
+}
+
+impl Fresh {
+    /// The accounts that the blocks wrote, in ascending order.
+    pub(super) fn changed(&self) -> Vec<&Pubkey> {
+        let mut changed = Vec::from_iter(self.blocks.iter().flat_map(|block| &block.changed));
+        changed.sort_unstable();
+        changed.dedup();
+        changed
+    }
 }
 
 /// Eight bytes of a signature's scalar, which its signer cannot choose.

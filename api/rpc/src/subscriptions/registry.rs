@@ -7,6 +7,7 @@ use super::{
 use crate::{
     chain::BankView,
     commitment::Commitment,
+    error::Expired,
     matching::{Matcher, Selector},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,32 +145,49 @@ impl Registry {
         for id in std::mem::take(&mut level.due) {
             concerned.entry(id).or_default();
         }
-        level.match_accounts(bank, fresh, &mut concerned);
         level.match_transactions(fresh, &mut concerned);
+        level.match_accounts(fresh, &mut concerned);
+        if level.match_programs(bank, fresh, &mut concerned).is_err() {
+            // Nobody can tell any more which programs own the changed accounts.
+            let is_at_level = |id: &u64| self.subscriptions[id].topic.commitment() == Some(commitment);
+            for id in self.named("program").filter(is_at_level) {
+                concerned.entry(id).or_default().is_incomplete = true;
+            }
+        }
         concerned
     }
 }
 
 impl Level {
-    fn match_accounts(&self, bank: &dyn BankView, fresh: &Fresh, concerned: &mut BTreeMap<u64, Hits>) {
-        if self.accounts.is_empty() && self.programs.is_empty() {
+    fn match_accounts(&self, fresh: &Fresh, concerned: &mut BTreeMap<u64, Hits>) {
+        if self.accounts.is_empty() {
             return;
         }
-        let mut changed = Vec::from_iter(fresh.blocks.iter().flat_map(|block| &block.changed));
-        changed.sort_unstable();
-        changed.dedup();
-
-        for address in changed {
-            let mut ids = self.accounts.naming([address]);
-            if !self.programs.is_empty()
-                && let Some(account) = bank.account(address)
-            {
-                ids.extend(self.programs.of_account(address, &account));
-            }
-            for id in ids {
+        for address in fresh.changed() {
+            for id in self.accounts.naming([address]) {
                 concerned.entry(id).or_default().accounts.push(*address);
             }
         }
+    }
+
+    fn match_programs(
+        &self,
+        bank: &dyn BankView,
+        fresh: &Fresh,
+        concerned: &mut BTreeMap<u64, Hits>,
+    ) -> Result<(), Expired> {
+        if self.programs.is_empty() {
+            return Ok(());
+        }
+        for address in fresh.changed() {
+            let Some(account) = bank.account(address)? else {
+                continue;
+            };
+            for id in self.programs.of_account(address, &account) {
+                concerned.entry(id).or_default().accounts.push(*address);
+            }
+        }
+        Ok(())
     }
 
     fn match_transactions(&self, fresh: &Fresh, concerned: &mut BTreeMap<u64, Hits>) {

@@ -16,6 +16,7 @@ use crate::{
     text::Text,
 };
 use serde_json::Value;
+use solana_account::AccountSharedData;
 use solana_rpc_client_types::{
     config::{
         RpcAccountInfoConfig, RpcProgramAccountsConfig, RpcSignatureSubscribeConfig, RpcTransactionLogsConfig,
@@ -108,6 +109,8 @@ pub(super) struct Hits {
     pub(super) accounts: Vec<Pubkey>,
     /// Each transaction's block among the new ones, and its index there.
     pub(super) transactions: Vec<(usize, usize)>,
+    /// Whether accounts may be missing, because the bank has expired.
+    pub(super) is_incomplete: bool,
 }
 
 /// How a subscription goes on.
@@ -120,7 +123,7 @@ pub(super) enum Next {
     Soon,
     /// That was the last notification.
     Over,
-    /// A notification was lost, because there was no memory for it.
+    /// A notification was lost, because there was no memory for it or its bank has expired.
     Missed,
 }
 
@@ -179,7 +182,7 @@ impl Topic {
         let bank = chain.bank(commitment);
         let seen = Seen {
             slot: bank.slot(),
-            state: state(bank.account(&address).as_ref()),
+            state: state(bank.account(&address)?.as_ref()),
             late: false,
         };
         Ok(Self::Account {
@@ -310,6 +313,10 @@ impl Topic {
                     transactions.filter(|(_, each)| matches!(filter, LogFilter::AllWithVotes) || is_from_client(each));
                 Notifications::all(wanted.map(|(slot, each)| (slot, written.logs(each))))
             }
+            Self::Program { .. } if hits.is_incomplete => Notifications {
+                values: Vec::new(),
+                next: Next::Missed,
+            },
             Self::Program { filters, view, .. } => {
                 changed_accounts(moment.bank, &hits.accounts, written, filters, *view)
             }
@@ -351,8 +358,9 @@ fn outcome(
     let Some(text) = written.write(|text| text.json(&ProcessedSignatureResult { err })) else {
         return Notifications::soon();
     };
+    // The status may be newer than the moment's bank.
     Notifications {
-        values: vec![(moment.bank.slot(), text)],
+        values: vec![(moment.bank.slot().max(status.slot), text)],
         next: Next::Over,
     }
 }
@@ -376,7 +384,10 @@ impl Seen {
         (address, view): (&Pubkey, View),
     ) -> Notifications {
         let slot = bank.slot();
-        let state = written.state(bank, address);
+        let Ok(state) = written.state(bank, address) else {
+            self.late |= was_written;
+            return Notifications::soon();
+        };
         let is_due = self.late || state != self.state || (was_written && slot > self.slot);
         if !is_due {
             return Notifications::default();
@@ -414,9 +425,11 @@ fn changed_accounts(
     filters: &Filters,
     view: View,
 ) -> Notifications {
+    // An account that can no longer be read counts as a lost notification.
+    let is_wanted = |account: Option<AccountSharedData>| account.is_some_and(|account| filters.pass(&account));
     let wanted = changed
         .iter()
-        .filter(|address| bank.account(address).is_some_and(|account| filters.pass(&account)));
+        .filter(|address| bank.account(address).map_or(true, is_wanted));
     let texts = wanted.map(|address| {
         let account = written.account(bank, address, view)?;
         written.write(|text| {

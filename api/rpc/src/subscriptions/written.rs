@@ -4,7 +4,7 @@ use super::blocks::BlockFilter;
 use crate::{
     budget::Purse,
     chain::{BankView, Chain},
-    error::RpcError,
+    error::{Expired, RpcError},
     methods::View,
     text::{Text, Writer},
 };
@@ -50,21 +50,23 @@ impl<'a> Written<'a> {
     }
 
     /// The state that an account is in.
-    pub(super) fn state(&mut self, bank: &dyn BankView, address: &Pubkey) -> State {
-        *self
-            .states
-            .entry(*address)
-            .or_insert_with(|| state(bank.account(address).as_ref()))
+    pub(super) fn state(&mut self, bank: &dyn BankView, address: &Pubkey) -> Result<State, Expired> {
+        if let Some(known) = self.states.get(address) {
+            return Ok(*known);
+        }
+        let state = state(bank.account(address)?.as_ref());
+        self.states.insert(*address, state);
+        Ok(state)
     }
 
     /// The account as a subscriber wants it; in base64 if it has become too long for base58. `None` if there is no
-    /// memory.
+    /// memory, or the bank has expired.
     pub(super) fn account(&mut self, bank: &dyn BankView, address: &Pubkey, view: View) -> Option<Text> {
         let key = (*address, view.key());
         if let Some(text) = self.accounts.get(&key) {
             return Some(text.clone());
         }
-        let account = bank.account(address).unwrap_or_default();
+        let account = bank.account(address).ok()?.unwrap_or_default();
         let text = self.write(|text| {
             view.write(text, bank, (address, &account)).or_else(|_| {
                 text.rewind(0);

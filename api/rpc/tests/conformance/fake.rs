@@ -18,11 +18,11 @@ use std::{
 };
 use sundog_ledger::{AddressRecord, Block, Located, SlotMeta};
 use sundog_rpc::{
-    BankView, Chain, Commitment, History, Purse, Reply, Rpc,
+    BankView, Chain, Commitment, Expired, History, Purse, Reply, Rpc,
     budget::{BUDGET_BYTES, Budget},
     chain::{
         AirdropRefusal, Heights, Inflation, LatestBlockhash, NodeFacts, PerformanceSample, SignatureStatus, Simulation,
-        Submission, SubmitRefusal, VoteAccountFacts,
+        Submission, SubmitRefusal, Visit, VoteAccountFacts,
     },
 };
 use sundog_types::{
@@ -92,6 +92,8 @@ pub(crate) struct FakeBank {
     pub slot: u64,
     pub accounts: BTreeMap<Pubkey, AccountSharedData>,
     pub outcome: Result<(), TransactionError>,
+    /// An account at which the bank turns out to have expired.
+    pub expired_at: Option<Pubkey>,
 }
 
 impl FakeBank {
@@ -107,6 +109,7 @@ impl FakeBank {
             slot,
             accounts,
             outcome: Ok(()),
+            expired_at: None,
         }
     }
 }
@@ -143,16 +146,20 @@ impl BankView for FakeBank {
     fn capitalization(&self) -> u64 {
         500_000_000_000_000_001
     }
-    fn account(&self, address: &Pubkey) -> Option<AccountSharedData> {
-        self.accounts.get(address).cloned()
+    fn account(&self, address: &Pubkey) -> Result<Option<AccountSharedData>, Expired> {
+        if self.expired_at == Some(*address) {
+            return Err(Expired);
+        }
+        Ok(self.accounts.get(address).cloned())
     }
-    fn accounts(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
+    fn accounts(&self, visit: &mut Visit<'_>) -> Result<(), Expired> {
         // From the back, so that an answer in order was put in order.
         for (address, account) in self.accounts.iter().rev() {
             if !visit(address, account) {
-                return;
+                break;
             }
         }
+        Ok(())
     }
     fn latest_blockhash(&self) -> LatestBlockhash {
         LatestBlockhash {
@@ -163,8 +170,8 @@ impl BankView for FakeBank {
     fn last_valid_block_height(&self, blockhash: &Hash) -> Option<u64> {
         (*blockhash == hash(8)).then_some(self.slot - 1 + 150)
     }
-    fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64> {
-        (*message.recent_blockhash() == hash(8)).then_some(5_000)
+    fn fee_for_message(&self, message: &VersionedMessage) -> Result<Option<u64>, Expired> {
+        Ok((*message.recent_blockhash() == hash(8)).then_some(5_000))
     }
     fn minimum_balance(&self, data_len: usize) -> u64 {
         (128 + data_len as u64) * 6_960
@@ -191,15 +198,18 @@ impl BankView for FakeBank {
         };
         vec![vote(50, self.slot - 1, 1_000), vote(52, 0, 600), vote(54, 0, 0)]
     }
-    fn load_addresses(&self, _: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError> {
-        Err(AddressLoaderError::LookupTableAccountNotFound)
+    fn load_addresses(
+        &self,
+        _: &[MessageAddressTableLookup],
+    ) -> Result<Result<LoadedAddresses, AddressLoaderError>, Expired> {
+        Ok(Err(AddressLoaderError::LookupTableAccountNotFound))
     }
-    fn simulate(&self, transaction: &VersionedTransaction) -> Simulation {
+    fn simulate(&self, transaction: &VersionedTransaction) -> Result<Simulation, Expired> {
         if self
             .last_valid_block_height(transaction.message.recent_blockhash())
             .is_none()
         {
-            return Simulation::refused(TransactionError::BlockhashNotFound);
+            return Ok(Simulation::refused(TransactionError::BlockhashNotFound));
         }
         let status = self.outcome.clone();
         let meta = StatusMeta {
@@ -209,11 +219,11 @@ impl BankView for FakeBank {
             status,
             ..meta()
         };
-        Simulation {
+        Ok(Simulation {
             outcome: Ok(meta),
             loaded_accounts_data_size: 14,
             accounts: vec![(key(2), account(1_005, vec![], Pubkey::default()))],
-        }
+        })
     }
 }
 

@@ -282,3 +282,23 @@ fn nothing_is_answered_for_a_caller_who_has_left() {
     assert!(!rpc.step(&fake, &mut work));
     assert_eq!(rpc.metrics().calls["getSlot"], 3);
 }
+
+#[test]
+fn a_bank_that_expires_before_a_mint_is_read_fails_the_call_instead_of_leaving_the_account_unparsed() {
+    let fake = Fake::default();
+    let mut bank = FakeBank::new(160);
+    bank.expired_at = Some(key(20));
+    fake.set_bank(Commitment::Finalized, bank);
+
+    let holder = key(21).to_string();
+    let parsed = json!({ "encoding": "jsonParsed" });
+    let program = json!({ "programId": crate::fake::TOKEN_PROGRAM });
+    for (method, params) in [
+        ("getAccountInfo", json!([holder, parsed])),
+        ("getMultipleAccounts", json!([[holder], parsed])),
+        ("getTokenAccountBalance", json!([holder])),
+        ("getTokenAccountsByOwner", json!([key(30).to_string(), program, parsed])),
+    ] {
+        assert_eq!(fake.error(method, params)["code"], -32_012, "{method}");
+    }
+}

@@ -338,6 +338,28 @@ fn a_programs_changed_accounts_are_told_if_they_pass_the_filters() {
 }
 
 #[test]
+fn an_expired_bank_delays_an_accounts_notification_and_closes_a_programs_subscriber() {
+    let config = json!({ "encoding": "base64", "commitment": "processed" });
+    let expire = |world: &mut World| {
+        world.event(ChainEvent::Frozen(Arc::new(frozen(164, 163))));
+        world.bank(Commitment::Processed, 164, |bank| bank.expired_at = Some(key(2)));
+        world.give(SubscriptionInput::Event(ChainEvent::Moved))
+    };
+
+    let mut world = World::new();
+    world.subscribe("accountSubscribe", json!([key(2).to_string(), config]));
+    assert!(expire(&mut world).is_empty());
+    world.bank(Commitment::Processed, 164, |bank| {
+        bank.accounts.insert(key(2), account(7, Vec::new(), key(9)));
+    });
+    assert_eq!(world.moved()[0]["lamports"], 7);
+
+    let mut world = World::new();
+    world.subscribe("programSubscribe", json!([key(9).to_string(), config]));
+    assert_eq!(expire(&mut world), [(1, json!("close"))]);
+}
+
+#[test]
 fn logs_are_told_once_per_block_and_without_votes_unless_wanted() {
     let mut world = World::new();
     let config = json!({ "commitment": "processed" });

@@ -89,7 +89,7 @@ impl DeshredStream {
             _ = self.pings.tick() => Ok(vec![update(Vec::new(), Kind::Ping(proto::SubscribeUpdatePing {}))]),
             Some(request) = self.requests.next() => self.handle(request?),
             batch = self.batches.recv() => match batch {
-                Ok(batch) => Ok(self.updates_of(&batch)),
+                Ok(batch) => self.updates_of(&batch),
                 Err(RecvError::Lagged(_)) => Err(Status::internal("lagged: this stream missed transactions; subscribe again")),
                 Err(RecvError::Closed) => Err(shutting_down(())),
             },
@@ -126,9 +126,9 @@ impl DeshredStream {
         Ok(updates)
     }
 
-    fn updates_of(&self, batch: &DeshreddedBatch) -> Vec<Update> {
+    fn updates_of(&self, batch: &DeshreddedBatch) -> Result<Vec<Update>, Status> {
         if self.filters.is_empty() {
-            return Vec::new();
+            return Ok(Vec::new());
         }
         // A batch without entries is one of Alpenglow's block markers, or part of an invalid block.
         let entries = decode_batch(&batch.bytes).unwrap_or_default();
@@ -136,7 +136,7 @@ impl DeshredStream {
 
         let mut updates = Vec::new();
         for transaction in entries.iter().flat_map(|entry| &entry.transactions) {
-            let loaded = self.loaded_addresses(transaction);
+            let loaded = self.loaded_addresses(transaction)?;
             let passing = self
                 .filters
                 .iter()
@@ -158,17 +158,18 @@ impl DeshredStream {
             let kind = Kind::DeshredTransaction(proto::SubscribeUpdateDeshredTransaction { transaction, slot });
             updates.push(update(names, kind));
         }
-        updates
+        Ok(updates)
     }
 
     /// The transaction's own bank does not exist yet, so the newest one resolves its lookups. If that lacks a table, the
     /// transaction is sent without its loaded addresses.
-    fn loaded_addresses(&self, transaction: &VersionedTransaction) -> LoadedAddresses {
+    fn loaded_addresses(&self, transaction: &VersionedTransaction) -> Result<LoadedAddresses, Status> {
         match transaction.message.address_table_lookups() {
-            None | Some([]) => LoadedAddresses::default(),
+            None | Some([]) => Ok(LoadedAddresses::default()),
             Some(lookups) => {
                 let bank = self.reader.source.newest_bank(Commitment::Processed);
-                bank.load_addresses(lookups).unwrap_or_default()
+                let loaded = bank.load_addresses(lookups).map_err(|_| self.reader.lagged())?;
+                Ok(loaded.unwrap_or_default())
             }
         }
     }

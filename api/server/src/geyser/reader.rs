@@ -82,7 +82,7 @@ impl Reader {
         if let Some((_, hash)) = event.reached.filter(|(level, _)| *level == self.filters.level) {
             if self.filters.wants_content() {
                 let block = self.block(slot, &hash).ok_or_else(|| self.lagged())?;
-                content = updates::of_block(&*self.source, &self.filters, block, event.update.bank_id(), &timeline);
+                content = self.content(block, event.update.bank_id(), &timeline)?;
             }
             self.next = Some(slot.next());
         }
@@ -138,10 +138,13 @@ impl Reader {
             ));
             self.from[level as usize] = slot.next();
         }
+        let content = self.content(block, bank_id, &timeline)?;
         self.next = Some(slot.next());
-        Ok(Box::new(
-            updates::of_block(&*self.source, &self.filters, block, bank_id, &timeline).chain(statuses),
-        ))
+        Ok(Box::new(content.chain(statuses)))
+    }
+
+    fn content(&self, block: Arc<FrozenBlock>, bank_id: u64, timeline: &Timeline) -> Result<Updates, Status> {
+        updates::of_block(&*self.source, &self.filters, block, bank_id, timeline).map_err(|_| self.lagged())
     }
 
     /// Goes on in the journal, at the first event from number `first` on that the ledger has not covered.

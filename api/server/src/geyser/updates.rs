@@ -11,7 +11,7 @@ use std::{sync::Arc, time::SystemTime};
 use sundog_cheats::Timeline;
 use sundog_ledger::FrozenBlock;
 use sundog_rpc::{
-    Commitment,
+    Commitment, Expired,
     rewards::{self, CommissionUnit},
 };
 use sundog_types::{Slot, block::AccountWrite, vote::is_simple_vote};
@@ -62,7 +62,7 @@ pub(crate) fn of_block(
     block: Arc<FrozenBlock>,
     bank_id: u64,
     timeline: &Timeline,
-) -> Updates {
+) -> Result<Updates, Expired> {
     type Make = fn(&Content, usize) -> Option<SubscribeUpdate>;
     let unless = |is_unwanted: bool, count: usize| if is_unwanted { 0 } else { count };
     let sections: [(usize, Make); 6] = [
@@ -89,7 +89,7 @@ pub(crate) fn of_block(
     });
     let unit = CommissionUnit::of_block(block.slot, &block.meta.rewards, || {
         source.newest_bank(Commitment::Processed)
-    });
+    })?;
     let content = Content {
         slot: timeline.number(block.slot).get(),
         parent: timeline.number(block.meta.parent).get(),
@@ -102,7 +102,7 @@ pub(crate) fn of_block(
     let places = sections
         .into_iter()
         .flat_map(|(count, make)| (0..count).map(move |index| (make, index)));
-    Box::new(places.filter_map(move |(make, index)| make(&content, index)))
+    Ok(Box::new(places.filter_map(move |(make, index)| make(&content, index))))
 }
 
 struct Content {

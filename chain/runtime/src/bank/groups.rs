@@ -366,6 +366,10 @@ impl Source for Group<'_, '_> {
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
         self.batch.bank.state.epoch_stake(vote_account)
     }
+
+    fn has_expired(&self) -> bool {
+        self.batch.bank.state.has_expired()
+    }
 }
 
 /// Groups transactions that must stay in order, and fills chunks with groups until each has `chunk_units` of work.

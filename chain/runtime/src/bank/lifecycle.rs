@@ -382,7 +382,7 @@ impl Bank {
             let look_up = || self.state.lookup_before(key).map(|(account, _)| account);
             (
                 key,
-                self.state.origins[position].before.get_or_init(look_up).clone(),
+                self.state.changed.origins[position].before.get_or_init(look_up).clone(),
                 after,
             )
         };
@@ -435,7 +435,7 @@ impl Bank {
     fn writes(&self) -> BlockDetails {
         let changes = self
             .changed_accounts()
-            .zip(&self.state.origins)
+            .zip(&self.state.changed.origins)
             .map(|((address, account), origin)| {
                 let write = AccountWrite {
                     address: *address,

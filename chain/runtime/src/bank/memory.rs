@@ -1,10 +1,6 @@
 //! Estimates what holds a node's memory, for its metrics and for the size of its batches.
 
-use super::{
-    Bank,
-    state::{LargestWrite, Origin},
-};
-use crate::accounts::ENTRY_BYTES;
+use super::{Bank, state::LargestWrite};
 
 /// What the versions of one account may take in a batch.
 const BATCH_BYTES_MAX: usize = 64 << 20;
@@ -22,7 +18,7 @@ pub fn batch_transactions_max(bank: &Bank) -> usize {
 pub(crate) fn by_owner(bank: &Bank) -> [(&'static str, u64); 5] {
     let mut unrooted = 0;
     for layer in bank.layers_since_root() {
-        unrooted += layer.accounts.len() * (ENTRY_BYTES + size_of::<Origin>()) + layer.data_bytes;
+        unrooted += layer.entry_bytes() + layer.data_bytes;
     }
     let rooted = &bank.state.rooted_accounts;
     let rankings = rooted.rankings().memory_bytes();
@@ -41,6 +37,7 @@ pub fn by_every_owner(bank: &Bank) -> Vec<(&'static str, u64)> {
     let rooted = &bank.state.rooted_accounts;
     let mut owners = by_owner(bank).to_vec();
     owners.push(("retained_executions", rooted.retained.bytes() as u64));
+    owners.push(("undo_log", rooted.undo.bytes() as u64));
     owners.push(("unwritten_roots", rooted.unwritten_bytes() as u64));
     owners
 }

@@ -16,7 +16,8 @@ use crate::{
     rules::{Rules, SlotTime, gates},
     stakes::VoteAccount,
     status_cache::Status,
-    svm::cost,
+    svm::{Source as _, cost},
+    undo::Expired,
 };
 use solana_account::AccountSharedData;
 use solana_clock::Clock;
@@ -33,6 +34,23 @@ use sundog_types::{
 };
 
 impl Bank {
+    /// Reads accounts of this bank, or simulates on it, where the root may move meanwhile.
+    ///
+    /// A bank keeps its state while the root passes it or leaves its fork, up to [`crate::UNDO_BYTES_MAX`] of changes.
+    /// Beyond that, or once a successor of its node writes to the store, it has expired: lookups miss accounts and scans
+    /// end early. So a reader outside the node's own work must use nothing that did not come out of this function.
+    ///
+    /// # Errors
+    /// If the bank has expired by the time that `read` returns.
+    pub fn read<T>(&self, read: impl FnOnce(&Self) -> T) -> Result<T, Expired> {
+        let result = read(self);
+        if self.state.has_expired() {
+            Err(Expired)
+        } else {
+            Ok(result)
+        }
+    }
+
     /// The rooted accounts, which all forks share.
     #[must_use]
     pub fn rooted_accounts(&self) -> &Arc<RootedAccounts> {

@@ -31,7 +31,8 @@ use sundog_types::{Hash, Pubkey, compact::CompactCollect, store::Batch};
 impl Bank {
     /// The writes that make this bank the rooted one in the store: the accounts that changed since the last write, and
     /// its other fields. Write them atomically with everything else in the store that records the root. When the store
-    /// has them, call [`Self::squash`] and then [`Self::written`].
+    /// has them, call [`Self::squash`] and then [`Self::written`]. No bank of another fork may become the root
+    /// before that.
     ///
     /// # Panics
     /// If the bank is not frozen.
@@ -58,7 +59,13 @@ impl Bank {
             .filter(|block| !stored_slots.contains(&block.slot));
         let mut batch = fields.batch(new_blocks.map(|block| &**block));
 
+        // The store gets these changes before the root moves, and older banks must not see them there.
+        self.state.rooted_accounts.tenant.begin_writing();
         let layers = self.layers_since_root();
+        if !layers.is_empty() {
+            self.state.rooted_accounts.undo.append(&self.state.base, &layers);
+        }
+
         let mut changes: Vec<_> = layers.iter().flat_map(|layer| layer.writes()).collect();
         changes.extend(unwritten.iter().map(|(key, (account, slot))| (key, account, *slot)));
         // The sort is stable, so the newest state of an account stays first.
@@ -97,12 +104,15 @@ impl Bank {
     }
 
     /// Detaches this bank from its parents. It and its children then read what they do not have themselves from the
-    /// rooted accounts. Banks on other forks are useless after that.
+    /// rooted accounts. Its ancestors and the banks of other forks keep their own state, until they
+    /// [expire](Self::read).
     pub fn squash(&self) {
         if !self.rooted.load(Ordering::Acquire) {
-            self.state
-                .rooted_accounts
-                .rooted(Seeded::new(&self.hash()), &self.layers_since_root());
+            let rooted = &self.state.rooted_accounts;
+            let layers = self.layers_since_root();
+            rooted.undo.append(&self.state.base, &layers);
+            rooted.rooted(Seeded::new(&self.hash()), &layers);
+            rooted.undo.set_root(&self.state.base);
             self.rooted.store(true, Ordering::Release);
         }
         let parent = self.parent.write().expect("no panic while the parent is locked").take();
@@ -175,7 +185,7 @@ fn staking(
     let mut sum = Paged::default();
     let mut staking = Vec::new();
     let mut count = 0;
-    let scanned = accounts.scan(BTreeMap::new(), &mut |key, (account, _)| {
+    let scanned = accounts.scan(&mut |key, (account, _)| {
         if vote::check_id(account.owner()) || stake::check_id(account.owner()) {
             staking.push((key, account.clone()));
         }

@@ -1,16 +1,11 @@
 //! Finds a bank's accounts by something other than their addresses.
 
 use super::Bank;
-use crate::{
-    accounts::expect_store,
-    index::{Builder, rankings::Ranking},
-};
+use crate::{accounts::expect_store, index::rankings::Ranking};
 use solana_account::AccountSharedData;
-use std::collections::BTreeMap;
 use sundog_types::{
     Pubkey,
     search::{Key, Measure, Rank, Search, TOKEN_PROGRAMS},
-    store::StoreError,
 };
 
 /// Takes an account, and says whether to go on.
@@ -20,7 +15,8 @@ impl Bank {
     /// Calls `visit` for every account, by address, until it returns `false`.
     pub fn visit(&self, visit: &mut Visit<'_>) {
         let rooted = &self.state.rooted_accounts;
-        expect_store(rooted.scan(self.since_root(), &mut |key, (account, _)| visit(&key, &account)));
+        let mut visit = |key, (account, _)| visit(&key, &account);
+        expect_store(rooted.scan_as_of(&self.state.base, self.since_root(), &mut visit));
     }
 
     /// Like [`Self::visit`], for the accounts that a program owns.
@@ -31,7 +27,8 @@ impl Bank {
     /// Like [`Self::visit`], for the accounts that a search finds.
     pub fn search(&self, search: &Search, visit: &mut Visit<'_>) {
         let mut if_found = |key: &Pubkey, account: &AccountSharedData| !search.finds(account) || visit(key, account);
-        let Some(addresses) = self.state.rooted_accounts.addresses(search, &self.layers_since_root()) else {
+        let rooted = &self.state.rooted_accounts;
+        let Some(addresses) = rooted.addresses(search, &self.layers_since_root(), Some(&self.state.base)) else {
             return self.visit(&mut if_found);
         };
         for address in addresses {
@@ -93,10 +90,15 @@ impl Bank {
     ) -> Option<Vec<Rank>> {
         // In this order, so that nothing is missed if the root moves in between.
         let layers = self.layers_since_root();
-        let Ranking { listed, floor } = self.state.rooted_accounts.rankings().get(measure)?;
+        let rooted = &self.state.rooted_accounts;
+        let Ranking { listed, floor } = rooted.rankings().get(measure)?;
+        let later_blocks = rooted.blocks_after(&self.state.base);
 
         let mut candidates: Vec<Pubkey> = listed.iter().map(Rank::address).collect();
-        for (address, account, _) in layers.iter().flat_map(|layer| layer.writes()) {
+        // The ranking is of the newest root. It lacks what this fork has changed since, and what has shrunk after this bank.
+        let own = layers.iter().flat_map(|layer| &layer.accounts);
+        let replaced = later_blocks.iter().flat_map(|block| block.replaced());
+        for (address, account) in own.chain(replaced.filter_map(|(address, before)| Some((address, before?)))) {
             if measure.rank(address, account) > floor {
                 candidates.push(*address);
             }
@@ -129,7 +131,7 @@ impl Bank {
             true
         };
 
-        let lists = searches_of(measure).map(|searches| searches.map(|search| rooted.addresses(&search, &[])));
+        let lists = searches_of(measure).map(|searches| searches.map(|search| rooted.addresses(&search, &[], None)));
         if let Some([Some(first), Some(second)]) = lists {
             for address in first.iter().chain(&second) {
                 if let Some((account, _)) = rooted.get(address) {
@@ -137,38 +139,9 @@ impl Bank {
                 }
             }
         } else {
-            expect_store(rooted.scan(BTreeMap::new(), &mut |address, (account, _)| offer(&address, &account)));
+            expect_store(rooted.scan(&mut |address, (account, _)| offer(&address, &account)));
         }
         rooted.rankings().finish(measure, scan, &ranking);
-    }
-
-    /// Whether searches use the index. Until they do, they read all accounts.
-    #[must_use]
-    pub fn has_index(&self) -> bool {
-        self.state.rooted_accounts.index.is_complete()
-    }
-
-    /// Completes the index in the store, while the node runs. `goes_on` is called every few milliseconds; it may wait, and
-    /// returns `false` to abandon the build.
-    ///
-    /// # Errors
-    /// If the store fails.
-    ///
-    /// # Panics
-    /// If this bank was never the root, so that the rooted accounts may lack those of the genesis.
-    pub fn build_index(&self, goes_on: &mut dyn FnMut() -> bool) -> Result<(), StoreError> {
-        assert!(self.is_rooted(), "slot {} is not rooted", self.slot());
-        let rooted = &self.state.rooted_accounts;
-        let mut builder = Builder::new(&**rooted.store(), goes_on);
-        let mut added = Ok(true);
-        rooted.scan(BTreeMap::new(), &mut |address, (account, _)| {
-            added = builder.add(&address, &account);
-            matches!(added, Ok(true))
-        })?;
-        if added? {
-            builder.finish(&rooted.index)?;
-        }
-        Ok(())
     }
 }
 

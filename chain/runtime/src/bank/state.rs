@@ -3,11 +3,11 @@
 use super::parameters::{Parameters, Position};
 use crate::{
     accounts::{RootedAccounts, Stored},
-    index::Changes,
-    layers::{Layer, Layers, Seeded},
+    layers::{Layer, Layers, Origin, Seeded},
     rules::{SlotLimits, SlotTimes},
     stakes::{EpochTerms, Stakes, Terms},
     svm::{Features, Source},
+    undo::Base,
 };
 use serde::{Serialize, de::DeserializeOwned};
 use solana_account::{AccountSharedData, ReadableAccount};
@@ -20,14 +20,6 @@ use std::{
 use sundog_cheats::detached;
 use sundog_types::{Epoch, Hash, Pubkey, Slot, executed::Reward, stakes::EpochStakes};
 
-/// Where the new state of an account comes from.
-pub(super) struct Origin {
-    /// The account before the block, `None` if it did not exist. It is looked up at the freeze, unless it is known earlier.
-    pub(super) before: OnceLock<Option<AccountSharedData>>,
-    /// The position of the transaction that wrote it last.
-    pub(super) writer: Option<u32>,
-}
-
 /// A fork's accounts as of one block, with what follows from them: the supply, the stakes and the feature gates.
 pub(super) struct BankState {
     pub(super) position: Position,
@@ -36,10 +28,10 @@ pub(super) struct BankState {
     pub(super) slot_times: SlotTimes,
     pub(super) limits: SlotLimits,
     pub(super) rooted_accounts: Arc<RootedAccounts>,
+    /// The root as of which this bank reads the rooted accounts.
+    pub(super) base: Arc<Base>,
     /// The changes of this block. Not shared before the bank is frozen.
     pub(super) changed: Arc<Layer>,
-    /// One for each changed account.
-    pub(super) origins: Vec<Origin>,
     /// The position of the transaction that is being committed.
     pub(super) committing: Option<u32>,
     /// The changes of the blocks below, down to the root.
@@ -71,6 +63,17 @@ impl BankState {
         features: Arc<Features>,
         rooted_accounts: Arc<RootedAccounts>,
     ) -> Self {
+        let base = rooted_accounts.undo.base();
+        Self::with_base(position, parameters, features, rooted_accounts, base)
+    }
+
+    fn with_base(
+        position: Position,
+        parameters: Arc<Parameters>,
+        features: Arc<Features>,
+        rooted_accounts: Arc<RootedAccounts>,
+        base: Base,
+    ) -> Self {
         let slot_times = parameters.slot_times(&features);
         Self {
             limits: slot_times.at(position.slot).limits(&features.active),
@@ -83,7 +86,7 @@ impl BankState {
             parameters,
             features,
             rooted_accounts,
-            origins: Vec::new(),
+            base: Arc::new(base),
             committing: None,
             below: Arc::default(),
             above: Arc::default(),
@@ -126,36 +129,19 @@ impl BankState {
                 bytes: 0,
                 parent_bytes: self.largest_write.bytes,
             },
-            ..Self::new(
+            ..Self::with_base(
                 position,
                 self.parameters.clone(),
                 self.features.clone(),
                 self.rooted_accounts.clone(),
+                self.base.child(),
             )
         }
     }
 
     /// Shares this block's changes with its children.
     pub(super) fn freeze(&mut self) {
-        let own = Arc::get_mut(&mut self.changed).expect("it is not shared yet");
-        own.accounts.shrink_to_fit();
-        own.data_bytes = own.accounts.values().map(|account| account.data().len()).sum();
-        self.origins.shrink_to_fit();
-
-        let writes = own
-            .accounts
-            .iter()
-            .zip(&self.origins)
-            .map(|((address, after), origin)| {
-                let before = origin.before.get().expect("the lattice hash has looked it up");
-                (address, before.as_ref(), after)
-            });
-        own.index = Arc::new(if self.position.block_height == 0 {
-            Changes::of_genesis(own.accounts.len())
-        } else {
-            Changes::of(writes)
-        });
-
+        Arc::get_mut(&mut self.changed).expect("it is not shared yet").freeze();
         let mut above = (*self.below).clone();
         above.push(&self.changed);
         self.above = Arc::new(above);
@@ -168,7 +154,9 @@ impl BankState {
 
     /// The same as of the parent.
     pub(super) fn lookup_before(&self, key: &Pubkey) -> Option<Stored> {
-        self.below.get(key).or_else(|| self.rooted_accounts.get(key))
+        self.below
+            .get(key)
+            .or_else(|| self.rooted_accounts.get_as_of(&self.base, key))
     }
 
     pub(super) fn account(&self, key: &Pubkey) -> Option<AccountSharedData> {
@@ -210,11 +198,11 @@ impl BankState {
     pub(super) fn put(&mut self, key: Pubkey, account: AccountSharedData, before: OnceLock<Option<AccountSharedData>>) {
         let own = Arc::get_mut(&mut self.changed).expect("a layer is shared only once its bank is frozen");
         match own.accounts.insert_full(key, account) {
-            (_, None) => self.origins.push(Origin {
+            (_, None) => own.origins.push(Origin {
                 before,
                 writer: self.committing,
             }),
-            (index, Some(_)) => self.origins[index].writer = self.committing,
+            (index, Some(_)) => own.origins[index].writer = self.committing,
         }
     }
 
@@ -276,6 +264,10 @@ impl Source for BankState {
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
         let stakes = self.effective_stakes();
         vote_account.map_or_else(|| stakes.total(), |key| stakes.of_vote_account(key))
+    }
+
+    fn has_expired(&self) -> bool {
+        self.rooted_accounts.has_expired(&self.base)
     }
 }
 

@@ -87,11 +87,19 @@ impl Changes {
         }
     }
 
-    /// The addresses in the added rows that begin with these bytes.
-    fn added<'a>(&'a self, start: &'a [u8]) -> impl Iterator<Item = Pubkey> + 'a {
+    pub(crate) const fn memory_bytes(&self) -> usize {
+        self.rows.len() * size_of::<(Row, bool)>()
+    }
+
+    /// The addresses in the added or the removed rows that begin with these bytes.
+    fn addresses(&self, start: &[u8], are_added: bool) -> impl Iterator<Item = Pubkey> {
         let first = self.rows.partition_point(|(row, _)| row[..] < *start);
-        let found = self.rows[first..].iter().take_while(|(row, _)| row.starts_with(start));
-        found.filter(|(_, is_added)| *is_added).map(|(row, _)| address_in(row))
+        let found = self.rows[first..]
+            .iter()
+            .take_while(move |(row, _)| row.starts_with(start));
+        found
+            .filter(move |(_, is_added)| *is_added == are_added)
+            .map(|(row, _)| address_in(row))
     }
 }
 
@@ -142,12 +150,14 @@ impl Index {
     }
 
     /// The addresses that a search may find in the store or in these blocks, in ascending order. `None` if it should
-    /// read all accounts instead.
+    /// read all accounts instead. `later` gives the blocks that the search must undo, and is called after the store was
+    /// read, because they may have removed rows from it.
     pub(crate) fn addresses(
         &self,
         store: &dyn Store,
         search: &Search,
         blocks: &[Arc<Changes>],
+        later: &dyn Fn() -> Vec<Arc<Changes>>,
     ) -> Result<Option<Vec<Pubkey>>, StoreError> {
         if !self.is_complete() {
             return Ok(None);
@@ -172,7 +182,8 @@ impl Index {
             .iter()
             .filter_map(|key| <&Row>::try_from(&key[PREFIX.len()..]).ok());
         let mut addresses: Vec<Pubkey> = rows.map(address_in).collect();
-        addresses.extend(blocks.iter().flat_map(|block| block.added(start)));
+        addresses.extend(blocks.iter().flat_map(|block| block.addresses(start, true)));
+        addresses.extend(later().iter().flat_map(|block| block.addresses(start, false)));
         addresses.sort_unstable();
         addresses.dedup();
         Ok(Some(addresses))

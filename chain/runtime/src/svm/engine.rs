@@ -62,6 +62,10 @@ pub(crate) trait Source {
     fn account(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)>;
     /// Stake of a vote account in this epoch, or of all vote accounts together for `None`.
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64;
+    /// Whether accounts may be missing, because the root has moved too far beyond the bank.
+    fn has_expired(&self) -> bool {
+        false
+    }
 }
 
 /// A program that a transaction deployed or upgraded, compiled. Only the engine that made it knows its type.

@@ -1,15 +1,136 @@
-//! The parent relation between blocks, which the cache of compiled programs needs.
+//! The banks that share a cache of compiled programs, and how their blocks are related.
+//!
+//! The cache tells versions of a program apart by their slots alone, and takes every slot up to its root for an
+//! ancestor. A bank that it was pruned past would get programs that are too new, and could leave programs there that
+//! the root's fork never had. So such a bank is *retired* first, and the cache is not pruned while one still uses it.
 
-use std::{cmp::Ordering, collections::BTreeMap};
+use std::{
+    cmp::Ordering,
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
+    },
+};
 
-/// The parent of each slot, for the program cache.
-#[derive(Default)]
+/// The blocks from the cache's root on.
 pub(crate) struct Forks {
-    pub(super) parents: BTreeMap<u64, u64>,
+    blocks: BTreeMap<u64, Block>,
     pub(super) root: u64,
+    /// The node's root. The cache stays one move behind it, because readers at `finalized` still arrive for that bank.
+    newest_root: u64,
+}
+
+struct Block {
+    /// `None` for the root.
+    parent: Option<u64>,
+    member: Weak<Member>,
+}
+
+/// A bank's right to use the shared cache.
+#[derive(Default)]
+pub(super) struct Member {
+    is_retired: AtomicBool,
+    leases: AtomicUsize,
+}
+
+/// Keeps the shared cache valid for a bank until it is dropped.
+pub(super) struct Lease<'a>(&'a Member);
+
+/// What became of a block that was offered to the forks.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Joined {
+    New,
+    /// It takes the slot of another version that nobody holds any more.
+    Replacing,
+    /// It cannot share the cache: its parent is retired, or another version of it is still held.
+    Refused,
+}
+
+impl Member {
+    /// `None` if the bank is retired.
+    pub(super) fn lease(&self) -> Option<Lease<'_>> {
+        // Retiring writes the flag and then reads the count. So at least one side sees the other.
+        self.leases.fetch_add(1, SeqCst);
+        let lease = Lease(self);
+        (!self.is_retired.load(SeqCst)).then_some(lease)
+    }
+
+    /// Refuses new leases, and returns whether none is left.
+    fn retire(&self) -> bool {
+        self.is_retired.store(true, SeqCst);
+        self.leases.load(SeqCst) == 0
+    }
+}
+
+impl Drop for Lease<'_> {
+    fn drop(&mut self) {
+        self.0.leases.fetch_sub(1, SeqCst);
+    }
 }
 
 impl Forks {
+    pub(super) fn new(root: u64, member: &Arc<Member>) -> Self {
+        let block = Block {
+            parent: None,
+            member: Arc::downgrade(member),
+        };
+        Self {
+            blocks: BTreeMap::from([(root, block)]),
+            root,
+            newest_root: root,
+        }
+    }
+
+    /// Adds a block on top of `parent`.
+    pub(super) fn join(&mut self, slot: u64, member: &Arc<Member>, parent: (u64, &Member)) -> Joined {
+        let (parent_slot, parent) = parent;
+        let is_held = self
+            .blocks
+            .get(&slot)
+            .is_some_and(|other| other.member.strong_count() > 0);
+        if is_held || parent.is_retired.load(SeqCst) {
+            return Joined::Refused;
+        }
+
+        let block = Block {
+            parent: Some(parent_slot),
+            member: Arc::downgrade(member),
+        };
+        match self.blocks.insert(slot, block) {
+            Some(_) => Joined::Replacing,
+            None => Joined::New,
+        }
+    }
+
+    /// Notes the node's new root, and retires the banks that do not descend from the one before it. Returns that slot if
+    /// the cache may now be pruned to it; call [`Self::set_root`] then. Otherwise a later root makes up for it.
+    pub(super) fn retire_for(&mut self, newest_root: u64) -> Option<u64> {
+        if newest_root <= self.newest_root {
+            return None;
+        }
+        let root = std::mem::replace(&mut self.newest_root, newest_root);
+
+        let kept = self.subtree(root);
+        let mut is_unused = true;
+        for (slot, block) in &self.blocks {
+            if !kept.contains(slot)
+                && let Some(member) = block.member.upgrade()
+            {
+                is_unused &= member.retire();
+            }
+        }
+        is_unused.then_some(root)
+    }
+
+    /// Forgets the blocks that do not descend from the slot to which the cache was pruned.
+    pub(super) fn set_root(&mut self, root: u64) {
+        let kept = self.subtree(root);
+        self.blocks.retain(|slot, _| kept.contains(slot));
+        self.blocks.entry(root).and_modify(|block| block.parent = None);
+        self.root = root;
+    }
+
     /// How two blocks are ordered, ancestors first. `None` if they are on different forks.
     pub(super) fn order(&self, a: u64, b: u64) -> Option<Ordering> {
         self.descends(a.max(b), a.min(b)).then(|| a.cmp(&b))
@@ -18,12 +139,24 @@ impl Forks {
     fn descends(&self, slot: u64, from: u64) -> bool {
         let mut at = slot;
         while at > from {
-            match self.parents.get(&at) {
-                Some(parent) => at = *parent,
+            match self.blocks.get(&at).and_then(|block| block.parent) {
+                Some(parent) => at = parent,
                 // Everything below the root that the cache still knows is an ancestor of all blocks.
                 None => return from < self.root && at <= self.root,
             }
         }
         at == from
+    }
+
+    /// A slot and its descendants.
+    fn subtree(&self, root: u64) -> BTreeSet<u64> {
+        let mut subtree = BTreeSet::from([root]);
+        // Slots ascend, so each parent is visited before its children.
+        for (slot, block) in self.blocks.range(root..) {
+            if block.parent.is_some_and(|parent| subtree.contains(&parent)) {
+                subtree.insert(*slot);
+            }
+        }
+        subtree
     }
 }

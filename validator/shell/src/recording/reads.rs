@@ -5,7 +5,7 @@
 use super::format::{Read, hash};
 use bytes::Bytes;
 use std::{cell::RefCell, sync::Arc};
-use sundog_types::store::{Batch, Space, Store, StoreError, Visit};
+use sundog_types::store::{Batch, Space, Store, StoreError, Tenants, Visit};
 
 thread_local! {
     /// The reads of this thread's current round. `None` outside [`track`].
@@ -72,6 +72,10 @@ impl Store for MemoizingStore {
 
     fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
         self.0.commit(batch, durable)
+    }
+
+    fn tenants(&self) -> &Tenants {
+        self.0.tenants()
     }
 
     fn memory_bytes(&self) -> u64 {

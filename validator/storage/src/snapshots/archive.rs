@@ -37,7 +37,7 @@ pub fn pack(bank: &Bank, root: &Root, directory: &Path) -> Result<(Name, Vec<Sub
         bank: fields,
         statuses,
         hash,
-    } = snapshot::parts(bank, &accounts);
+    } = bank.read(|bank| snapshot::parts(bank, &accounts))?;
     let slot = bank.slot().get();
     let [bank_file, status_file, accounts_file] = files(slot);
     let mut tar = tar::Builder::new(Vec::new());

@@ -45,7 +45,7 @@ use std::{
 use sundog_os::kernel::priority;
 use sundog_types::{
     lock,
-    store::{Batch, Space, Store, StoreError, Visit},
+    store::{Batch, Space, Store, StoreError, Tenants, Visit},
 };
 
 /// Bytes of table blocks kept in memory, over all spaces. Most reads are of recent writes, which are in memory anyway.
@@ -108,6 +108,7 @@ pub struct FjallStore {
     durability: Durability,
     alarm: OnceLock<Alarm>,
     has_failed: AtomicBool,
+    tenants: Tenants,
 }
 
 impl FjallStore {
@@ -212,6 +213,7 @@ impl FjallStore {
             durability: Durability::PowerCut,
             alarm: OnceLock::new(),
             has_failed: AtomicBool::new(false),
+            tenants: Tenants::default(),
         })
     }
 
@@ -527,6 +529,10 @@ impl Store for FjallStore {
 
     fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
         self.try_commit(batch, durable).map_err(|cause| StoreError(why(&cause)))
+    }
+
+    fn tenants(&self) -> &Tenants {
+        &self.tenants
     }
 
     fn memory_bytes(&self) -> u64 {

@@ -6,7 +6,7 @@ use spl_token_2022_interface::{extension::StateWithExtensions, state::Account};
 use std::cmp::Reverse;
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
 use sundog_reports::queries::pages::{HoldingsPage, OwnedAccount, TokenAccount};
-use sundog_rpc::{BankView, decode};
+use sundog_rpc::{BankView, Expired, decode};
 use sundog_types::{Pubkey, compact::CompactSort};
 
 /// The most accounts of one program that a request reads. Beyond that, the answer says that it is partial.
@@ -17,8 +17,8 @@ const LISTED_MAX: usize = 50;
 const HEAD_BYTES: usize = 8;
 
 /// For a program, lists the first accounts that it owns. For a wallet or a mint, lists its largest token accounts.
-pub(super) fn describe(bank: &dyn BankView, address: &Pubkey) -> HoldingsPage {
-    if bank.account(address).is_some_and(|account| account.executable()) {
+pub(super) fn describe(bank: &dyn BankView, address: &Pubkey) -> Result<HoldingsPage, Expired> {
+    if bank.account(address)?.is_some_and(|account| account.executable()) {
         program_accounts(bank, address)
     } else {
         token_accounts(bank, address)
@@ -26,7 +26,11 @@ pub(super) fn describe(bank: &dyn BankView, address: &Pubkey) -> HoldingsPage {
 }
 
 /// Visits a program's accounts. Returns whether some were left out.
-fn scan(bank: &dyn BankView, program: &Pubkey, mut visit: impl FnMut(&Pubkey, &AccountSharedData)) -> bool {
+fn scan(
+    bank: &dyn BankView,
+    program: &Pubkey,
+    mut visit: impl FnMut(&Pubkey, &AccountSharedData),
+) -> Result<bool, Expired> {
     let mut count = 0;
     bank.accounts_of(program, &mut |address, account| {
         count += 1;
@@ -34,11 +38,11 @@ fn scan(bank: &dyn BankView, program: &Pubkey, mut visit: impl FnMut(&Pubkey, &A
             visit(address, account);
         }
         count <= SCAN_MAX
-    });
-    count > SCAN_MAX
+    })?;
+    Ok(count > SCAN_MAX)
 }
 
-fn program_accounts(bank: &dyn BankView, program: &Pubkey) -> HoldingsPage {
+fn program_accounts(bank: &dyn BankView, program: &Pubkey) -> Result<HoldingsPage, Expired> {
     let mut owned = Vec::new();
     let mut count = 0;
     let is_partial = scan(bank, program, |address, account| {
@@ -54,16 +58,16 @@ fn program_accounts(bank: &dyn BankView, program: &Pubkey) -> HoldingsPage {
                 decoded: None,
             });
         }
-    });
-    HoldingsPage {
+    })?;
+    Ok(HoldingsPage {
         owned: Some(owned),
         token_accounts: None,
         count,
         is_partial,
-    }
+    })
 }
 
-fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> HoldingsPage {
+fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> Result<HoldingsPage, Expired> {
     let mut found = Vec::new();
     let mut is_partial = false;
     for program in [TOKEN, TOKEN_2022] {
@@ -73,7 +77,7 @@ fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> HoldingsPage 
             {
                 found.push((Reverse(token.amount), *address, token.owner, token.mint));
             }
-        });
+        })?;
     }
 
     found.compact_sort();
@@ -84,15 +88,13 @@ fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> HoldingsPage 
             owner: owner.to_string(),
             mint: mint.to_string(),
             amount: *amount,
-            tokens: bank
-                .account(address)
-                .and_then(|account| decode::token_amount(bank, &account)),
+            tokens: decode::token_amount(bank, &bank.account(address)?.unwrap_or_default())?,
         });
     }
-    HoldingsPage {
+    Ok(HoldingsPage {
         owned: None,
         token_accounts: Some(listed),
         count: found.len(),
         is_partial,
-    }
+    })
 }

@@ -15,6 +15,7 @@ mod row;
 
 use crate::{
     BankFacts, NodeChain,
+    bank_facts::read,
     explorer::{forks::Forks, mechanisms, questions::unreadable},
     view::bank_at,
 };
@@ -34,7 +35,7 @@ use sundog_reports::{
     },
     telemetry::Batch,
 };
-use sundog_rpc::{Commitment, cheater::Cheater as _, decode, fork::Presence};
+use sundog_rpc::{Commitment, Expired, cheater::Cheater as _, decode, fork::Presence};
 use sundog_server::dashboard::{Lookup, Site, decode_with};
 use sundog_types::{RpcSlot, lock};
 
@@ -60,7 +61,22 @@ impl Explorer {
     }
 
     /// The JSON for one page. `None` if this node has nothing on its subject.
-    fn describe(&self, view: &View, lookup: &Lookup) -> Result<Option<Value>, LedgerError> {
+    fn describe(&self, view: &View, lookup: &Lookup) -> Result<Option<Value>, Unanswered> {
+        let page = match &lookup.subject {
+            Subject::Account(address) => {
+                let may_import = self.chain.presence(address, Commitment::Processed) != Presence::Known;
+                account::describe(view, address, may_import).map(|page| page.to_json())
+            }
+            Subject::Holdings(address) => {
+                let bank = BankFacts::numbered(bank_at(view, lookup.commitment));
+                holdings::describe(&bank, address).map(|page| page.to_json())
+            }
+            _ => return self.describe_from_ledger(view, lookup).map_err(unreadable),
+        };
+        page.map(Some).map_err(too_slow)
+    }
+
+    fn describe_from_ledger(&self, view: &View, lookup: &Lookup) -> Result<Option<Value>, LedgerError> {
         let forks = Forks::new(self.chain.ledger_history().written(), view)?;
         let commitment = lookup.commitment;
 
@@ -69,15 +85,8 @@ impl Explorer {
             Subject::Block { slot, skip, has_votes } => {
                 block::describe(&forks, RpcSlot::new(slot.get()), *skip, *has_votes)?.to_json()
             }
-            Subject::Account(address) => {
-                let may_import = self.chain.presence(address, Commitment::Processed) != Presence::Known;
-                account::describe(view, address, may_import).to_json()
-            }
             Subject::History { address, before } => history::page(&forks, address, *before, commitment)?.to_json(),
             Subject::Placements(signatures) => history::placements(&forks, signatures)?.to_json(),
-            Subject::Holdings(address) => {
-                holdings::describe(&BankFacts::numbered(bank_at(view, commitment)), address).to_json()
-            }
             Subject::Features => features::describe(bank_at(view, commitment)).to_json(),
             Subject::Executions(signature) => executions::of_transaction(&forks, signature).to_json(),
             Subject::ExecutionsFrom(next) => executions::since(&forks, *next).to_json(),
@@ -94,16 +103,21 @@ impl Explorer {
     }
 }
 
-/// Decodes the parts of a reply with the Anchor IDLs that are registered on the chain. Each IDL is read only once.
+/// Decodes the parts of a reply with the Anchor IDLs that are registered on the chain. Each IDL is read only once. Use it
+/// within [`read`], which fails if an IDL could not be read.
 fn decoder(view: &View) -> impl FnMut(Part<'_>) {
     let bank = BankFacts::numbered(&view.processed);
     let mut found = BTreeMap::new();
     move |part| {
         decode_with(part, &mut |program| {
-            let read = || decode::registered_idl(&bank, &program.parse().ok()?);
-            found.entry(program.to_owned()).or_insert_with(read).clone()
+            let idl = || decode::registered_idl(&bank, &program.parse().ok()?).ok()?;
+            found.entry(program.to_owned()).or_insert_with(idl).clone()
         });
     }
+}
+
+fn too_slow(_: Expired) -> Unanswered {
+    Unanswered::by_this_node("took too long, and no longer keeps the state that it was reading")
 }
 
 impl Site for Explorer {
@@ -118,10 +132,16 @@ impl Site for Explorer {
     fn ask(&self, question: Question) -> Result<Gathered, Unanswered> {
         let mut gathered = self.dashboard.ask(question)?;
         match question {
-            Question::Transaction(signature) => amend(&mut gathered.answers, |report| {
-                decodable::visit_transaction(report, &mut decoder(&self.chain.view()));
-                bundles::add_to_trace(&self.chain, &signature, report);
-            }),
+            Question::Transaction(signature) => {
+                let view = self.chain.view();
+                let decoded = read(&view.processed, |_| {
+                    amend(&mut gathered.answers, |report| {
+                        decodable::visit_transaction(report, &mut decoder(&view));
+                        bundles::add_to_trace(&self.chain, &signature, report);
+                    });
+                });
+                decoded.map_err(too_slow)?;
+            }
             Question::Failures => amend(&mut gathered.answers, |list| {
                 bundles::add_to_failures(&self.chain, list)
             }),
@@ -142,9 +162,11 @@ impl Site for Explorer {
             return Ok(Gathered::default());
         }
 
-        let facts = self.describe(&view, lookup).map_err(unreadable)?;
+        let facts = self.describe(&view, lookup)?;
         let mut gathered = Gathered::from_iter(facts.map(|facts| Answer { node, facts }));
-        decodable::visit_pages(&lookup.subject, &mut gathered.answers, &mut decoder(&view));
+        // No other bank of the view expires before the finalized one, so this covers all that the page has read.
+        let decode = |_: &_| decodable::visit_pages(&lookup.subject, &mut gathered.answers, &mut decoder(&view));
+        read(&view.finalized, decode).map_err(too_slow)?;
         Ok(gathered)
     }
 }

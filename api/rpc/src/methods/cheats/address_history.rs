@@ -275,8 +275,10 @@ impl<'a> Search<'a> {
                     }
                     accounts.len() <= SCANNED_MAX
                 },
-            );
+            )?;
         }
+        drop(bank);
+
         // The owner signed for the accounts that it has closed or given away since.
         let history = self.history;
         let everything = Window {

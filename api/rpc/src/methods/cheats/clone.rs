@@ -24,7 +24,7 @@ pub(in crate::methods) fn clone_program_account(chain: &dyn Chain, mut params: P
 
     let bank = chain.bank(newest(chain));
     let read = |address: Pubkey| {
-        let account = bank.account(&address).map(Account::from);
+        let account = bank.account(&address)?.map(Account::from);
         account.ok_or_else(|| RpcError::invalid_params(format!("Account {address} not found")))
     };
     let mut program = read(source)?;
@@ -48,5 +48,6 @@ pub(in crate::methods) fn clone_program_account(chain: &dyn Chain, mut params: P
             change: program.into(),
         },
     ];
+    drop(bank);
     apply(chain, cheats)
 }

@@ -54,7 +54,7 @@ pub(in crate::methods) fn get_confidential_balance(chain: &dyn Chain, mut params
     fetch(chain, &[address])?;
     let bank = chain.bank(Commitment::Confirmed);
     let invalid = |why: &str| RpcError::invalid_params(format!("Account {address} {why}"));
-    let account = bank.account(&address).ok_or_else(|| invalid("not found"))?;
+    let account = bank.account(&address)?.ok_or_else(|| invalid("not found"))?;
     if *account.owner() != TOKEN_2022 {
         return Err(invalid("is not owned by the Token-2022 program"));
     }

@@ -4,8 +4,8 @@
 
 use super::{address, cheater};
 use crate::{
-    BankView, Chain, RpcError,
-    encoding::accounts::{Base58, Base64, encode_account},
+    BankView, Chain, Expired, RpcError,
+    encoding::accounts::{Base58, Base64, parsed},
     methods::{send::newest, write_with_context},
     params::Params,
     text::Writer,
@@ -13,7 +13,7 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use solana_account::{AccountSharedData, ReadableAccount as _};
-use solana_account_decoder::{UiAccountData, UiAccountEncoding};
+use solana_account_decoder::UiAccountData;
 use solana_sdk_ids::{bpf_loader_upgradeable, feature, sysvar};
 use std::{
     collections::BTreeSet,
@@ -100,56 +100,58 @@ impl Export {
     /// Writes a JSON object in one pass over the accounts. Each account has a line of its own.
     ///
     /// # Errors
-    /// Those of `out`.
-    pub fn write(&self, chain: &dyn Chain, out: &mut dyn Write) -> io::Result<()> {
+    /// Those of `out`, or one that wraps [`Expired`]. The object is then left open.
+    pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         out.write_all(b"{")?;
         let mut written = Ok(());
         let mut separator = "\n";
         let mut line = Vec::new();
-        self.bank.accounts(&mut |address, account| {
-            if self.wants(chain, address, account) {
-                line.clear();
-                line.extend(std::mem::replace(&mut separator, ",\n").as_bytes());
-                written = self
-                    .encode(address, account, &mut line)
-                    .and_then(|()| out.write_all(&line));
+        let mut write = |address: &Pubkey, account: &AccountSharedData| {
+            if !self.wants(address, account).map_err(io::Error::other)? {
+                return Ok(());
             }
+            line.clear();
+            line.extend(std::mem::replace(&mut separator, ",\n").as_bytes());
+            self.encode(address, account, &mut line)?;
+            out.write_all(&line)
+        };
+        let visited = self.bank.accounts(&mut |address, account| {
+            written = write(address, account);
             written.is_ok()
         });
+        visited.map_err(io::Error::other)?;
         written?;
         out.write_all(b"\n}")
     }
 
-    fn wants(&self, chain: &dyn Chain, address: &Pubkey, account: &AccountSharedData) -> bool {
-        let is_protected = |owner| {
-            chain
-                .cheater()
-                .is_none_or(|cheater| cheater.is_protected(address, owner))
-        };
-        match account.owner() {
+    fn wants(&self, address: &Pubkey, account: &AccountSharedData) -> Result<bool, Expired> {
+        Ok(match account.owner() {
             _ if self.included.contains(address) => true,
             _ if self.excluded.contains(address) => false,
             &sysvar::ID => self.filter.exclude_sysvars != Some(true),
             &feature::ID => self.filter.exclude_feature_gates != Some(true),
             // The validators' own accounts would be stake that never votes on the chain that loads them.
-            owner if is_staking_program(owner) || is_protected(owner) => false,
+            owner if is_staking_program(owner) || self.bank.is_protected(address, owner)? => false,
             owner if account.executable() || *owner == bpf_loader_upgradeable::ID => {
                 self.filter.include_program_accounts == Some(true)
             }
             _ => true,
-        }
+        })
     }
 
     fn encode(&self, address: &Pubkey, account: &AccountSharedData, line: &mut Vec<u8>) -> io::Result<()> {
-        let parse = || encode_account(&*self.bank, (address, account), UiAccountEncoding::JsonParsed).ok();
-        let parsed = self.is_parsed.then(parse).flatten().map(|shown| shown.data);
+        let parsed = if self.is_parsed {
+            parsed(&*self.bank, address, account).map_err(io::Error::other)?
+        } else {
+            None
+        };
         let entry = Entry {
             lamports: account.lamports(),
             owner: Base58(account.owner()),
             executable: account.executable(),
             rent_epoch: account.rent_epoch(),
             data: Base64(account.data()),
-            parsed_data: parsed.filter(|data| matches!(data, UiAccountData::Json(_))),
+            parsed_data: parsed.map(UiAccountData::Json),
         };
         write!(line, "\"{address}\":")?;
         Ok(serde_json::to_writer(line, &entry)?)
@@ -169,6 +171,9 @@ pub(in crate::methods) fn export_snapshot(
     params.arity(0, 1)?;
     let export = Export::new(chain, params.config(0)?)?;
     write_with_context(chain, export.bank.slot().get(), text, |text| {
-        export.write(chain, text).map_err(|_| RpcError::over_budget())
+        export.write(text).map_err(|error| match error.downcast::<Expired>() {
+            Ok(expired) => expired.into(),
+            Err(_) => RpcError::over_budget(),
+        })
     })
 }

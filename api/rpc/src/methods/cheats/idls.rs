@@ -19,7 +19,7 @@ pub(in crate::methods) fn register_idl(chain: &dyn Chain, mut params: Params) ->
     let program = address(idl.address())?;
     let bank = chain.bank(newest(chain));
     let slot = params.take::<Option<u64>>(1)?.unwrap_or(bank.slot().get());
-    let mut versions = Versions::of(&*bank, &program);
+    let mut versions = Versions::of(&*bank, &program)?;
     versions.insert(slot, idl);
     apply(chain, vec![versions.store(&*bank, &program, slot)?])
 }
@@ -35,6 +35,6 @@ pub(in crate::methods) fn get_active_idl(
     let program = take_address(&mut params, 0)?;
     let bank = chain.bank(newest(chain));
     let slot = params.take::<Option<u64>>(1)?.unwrap_or(bank.slot().get());
-    let idl = Versions::of(&*bank, &program).active(slot).next().map(Idl::to_json);
+    let idl = Versions::of(&*bank, &program)?.active(slot).next().map(Idl::to_json);
     write_with_context(chain, slot, text, |text| text.json(&idl))
 }

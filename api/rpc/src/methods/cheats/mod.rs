@@ -223,16 +223,20 @@ struct ResetConfig {
 
 /// `surfnet_resetAccount`
 pub(super) fn reset_account(chain: &dyn Chain, mut params: Params) -> Result<Vec<Cheat>, RpcError> {
-    let cheater = cheater(chain)?;
+    cheater(chain)?;
     params.arity(1, 2)?;
     let address = take_address(&mut params, 0)?;
     let mut cheats = vec![Cheat::ResetAccount(address)];
     let includes_owned = params.config::<ResetConfig>(1)?.include_owned_accounts == Some(true);
     if includes_owned {
-        chain.bank(newest(chain)).accounts_of(&address, &mut |owned, account| {
-            cheats.extend((!cheater.is_protected(owned, account.owner())).then_some(Cheat::ResetAccount(*owned)));
+        let bank = chain.bank(newest(chain));
+        bank.accounts_of(&address, &mut |owned, account| {
+            // If the bank has expired, the search fails too.
+            if bank.is_protected(owned, account.owner()) == Ok(false) {
+                cheats.push(Cheat::ResetAccount(*owned));
+            }
             cheats.len() <= RESETS_MAX
-        });
+        })?;
     }
     if cheats.len() > RESETS_MAX {
         return Err(RpcError::too_many(RESETS_MAX));
@@ -246,7 +250,7 @@ fn forget(chain: &dyn Chain, selection: Selection) -> Result<(), RpcError> {
     let Some(source) = chain.cheater().and_then(Cheater::fork_source) else {
         return Ok(());
     };
-    let account = chain.bank(Commitment::Processed).account(&selection.address);
+    let account = chain.bank(Commitment::Processed).account(&selection.address)?;
     if let Some(data) = account.as_ref().and_then(sundog_cheats::program::data_address) {
         source.forget(Selection::new(data, false))?;
     }
@@ -301,7 +305,7 @@ pub(super) fn activate_feature(chain: &dyn Chain, mut params: Params) -> Result<
 pub(super) fn reset_network(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     let cheater = cheater(chain)?;
     params.arity(0, 0)?;
-    let mut groups = cheater.network_reset();
+    let mut groups = cheater.network_reset()?;
     let last = groups.pop().ok_or_else(RpcError::method_not_found)?;
     if let Some(source) = cheater.fork_source() {
         source.start_over()?;

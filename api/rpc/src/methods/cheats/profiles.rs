@@ -60,7 +60,7 @@ pub(in crate::methods) fn profile_transaction(
     if !chain.is_signed(&transaction) {
         return Err(refuse(TransactionError::SignatureFailure));
     }
-    let simulation = bank.simulate(&transaction);
+    let simulation = bank.simulate(&transaction)?;
     if simulation.outcome == Err(TransactionError::AlreadyProcessed) {
         return Err(refuse(TransactionError::AlreadyProcessed));
     }
@@ -71,7 +71,7 @@ pub(in crate::methods) fn profile_transaction(
         loaded: &loaded,
         has_instructions,
     };
-    let profile = Arc::new(Profile::new(key, subject, &simulation));
+    let profile = Arc::new(Profile::new(key, subject, &simulation)?);
     profiles.keep_simulated(tag, Arc::clone(&profile));
     write_with_context(chain, profile.slot, text, |text| {
         Printer::new(&*bank, &config, text).profile(&profile)

@@ -38,7 +38,7 @@ pub(in crate::methods) fn time_travel(chain: &dyn Chain, mut params: Params) -> 
     let cheater = cheater(chain)?;
     params.arity(0, 1)?;
     // A caller computes its destination from what it has read, and the processed bank may be a block further.
-    let now = clock(&*chain.bank(Commitment::Confirmed)).unwrap_or_default();
+    let now = clock(&*chain.bank(Commitment::Confirmed))?.unwrap_or_default();
     let present = cheater.landing().map_or(now.unix_timestamp, Landing::wall_clock);
     let default = Travel::Timestamp(milliseconds(present + DEFAULT_TRIP_SECONDS));
     let (what, target, current, destination) = match params.take::<Option<Travel>>(0)?.unwrap_or(default) {

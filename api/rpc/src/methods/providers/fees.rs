@@ -243,7 +243,7 @@ fn written_by(chain: &dyn Chain, text: &str, encoding: Option<&str>) -> Result<V
     let lookups = message.address_table_lookups().unwrap_or_default();
     let loaded = chain
         .bank(Commitment::Confirmed)
-        .load_addresses(lookups)
+        .load_addresses(lookups)?
         .unwrap_or_default();
     Ok(written(&message, &loaded).copied().collect())
 }
@@ -269,6 +269,8 @@ pub(crate) fn estimate_priority_fees(chain: &dyn Chain, mut params: Params) -> R
         return Err(RpcError::invalid_params("api_version must be 1 or 2"));
     }
 
+    // Read first, so that the prices include the block that the response names.
+    let slot = chain.bank(Commitment::Confirmed).slot();
     let blocks = last_blocks(chain, "last_n_blocks", last_n_blocks, QUICKNODE_BLOCKS_MAX)?;
     let mut offers: Vec<&Offer> = Vec::new();
     for block in &blocks {
@@ -282,7 +284,7 @@ pub(crate) fn estimate_priority_fees(chain: &dyn Chain, mut params: Params) -> R
 
     let unit_prices: Sample = offers.iter().map(|offer| offer.unit_price).collect();
     Ok(json!({
-        "context": { "slot": chain.bank(Commitment::Confirmed).slot().get() },
+        "context": { "slot": slot.get() },
         "recommended": unit_prices.at(100 * QUICKNODE_RECOMMENDED_PERCENT),
         "per_compute_unit": quicknode_levels(&unit_prices),
         "per_transaction": quicknode_levels(&offers.iter().map(|offer| offer.total).collect()),

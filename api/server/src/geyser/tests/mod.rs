@@ -426,6 +426,7 @@ async fn a_stream_too_many_is_refused_until_one_ends() {
 fn passing(request: SubscribeRequest, block: FrozenBlock) -> Vec<String> {
     let filters = Arc::new(Filters::new(request).expect("it is valid"));
     updates::of_block(&*Node::new(), &filters, Arc::new(block), 0, &Timeline::default())
+        .unwrap()
         .map(|update| update.filters.join(" "))
         .collect()
 }
@@ -672,6 +673,7 @@ fn only_the_first_block_of_an_epoch_states_its_reward_partitions() {
             ..BlockDetails::default()
         });
         let update = updates::of_block(&*Node::new(), &filters, Arc::new(block), 0, &Timeline::default())
+            .unwrap()
             .next()
             .expect("an update");
         let Some(Kind::BlockMeta(meta)) = update.update_oneof else {

@@ -48,9 +48,9 @@ pub enum SnapshotError {
     /// The archive breaks off, or cannot be written.
     #[error("the snapshot cannot be read or written: {0}")]
     Io(#[from] std::io::Error),
-    /// While the accounts were copied, the root passed the bank.
-    #[error("the accounts changed while they were copied; a later snapshot may succeed")]
-    Changed,
+    /// While the accounts were copied, the root moved too far beyond the bank.
+    #[error("the accounts could not be copied: {0}; a later snapshot may succeed")]
+    Expired(#[from] crate::Expired),
     /// It has another format, or is damaged.
     #[error("the snapshot is damaged or not version {VERSION}: {0}; fetch it again, or from another node")]
     Malformed(&'static str),

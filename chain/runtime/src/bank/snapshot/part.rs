@@ -1,7 +1,10 @@
 //! The account file in parts, each with the lattice hash of its range of addresses (protocol/snapshots.md#offers).
 
 use super::{AccountsPart, SnapshotError, account_file};
-use crate::{bank::Bank, lattice::Paged};
+use crate::{
+    bank::{Bank, RestoreError},
+    lattice::Paged,
+};
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, ReadableAccount as _};
 use std::{io, mem::take};
@@ -79,11 +82,11 @@ impl Adding {
 /// Takes a part with its subtotal.
 pub(in crate::bank) type TakePart<'a> = dyn FnMut(Subtotal, &[u8]) -> io::Result<()> + 'a;
 
-/// Writes every account by address, in parts of about `length` bytes. That takes a while; the root may move
-/// meanwhile, but not beyond this bank.
+/// Writes every account by address, in parts of about `length` bytes. That takes a while, and the root may move
+/// meanwhile.
 ///
 /// # Errors
-/// If `out` fails, or the root has passed this bank.
+/// If `out` fails, the bank expires, or its accounts in the store are damaged.
 pub fn write_parts(bank: &Bank, length: usize, out: &mut TakePart<'_>) -> Result<AccountsPart, SnapshotError> {
     let (mut whole, mut total) = (AccountsPart::default(), LatticeSum::default());
     let mut close = |adding: Adding, part: Vec<u8>| {
@@ -92,7 +95,7 @@ pub fn write_parts(bank: &Bank, length: usize, out: &mut TakePart<'_>) -> Result
         out(subtotal, &part)
     };
     let (mut adding, mut part, mut written) = (Adding::default(), Vec::new(), Ok(()));
-    bank.visit(&mut |key, account| {
+    let mut add = |key: &Pubkey, account: &solana_account::AccountSharedData| {
         adding.add(*key, account.clone());
         whole.data_bytes += account.data().len() as u64;
         written = account_file::write(&mut part, key, account).and_then(|bytes| {
@@ -104,11 +107,12 @@ pub fn write_parts(bank: &Bank, length: usize, out: &mut TakePart<'_>) -> Result
             }
         });
         written.is_ok()
-    });
+    };
+    bank.read(|bank| bank.visit(&mut add))?;
     written.and_then(|()| close(adding, part))?;
     if total == bank.lattice.to_sum() {
         Ok(whole)
     } else {
-        Err(SnapshotError::Changed)
+        Err(RestoreError::Accounts.into())
     }
 }

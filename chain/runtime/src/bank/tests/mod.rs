@@ -8,6 +8,7 @@ mod detached;
 mod fast_transfer;
 mod misc;
 mod preflight;
+mod readers;
 mod rules;
 mod searches;
 mod settings;
@@ -33,15 +34,19 @@ use std::collections::BTreeMap;
 use sundog_types::{
     HardForks, Pubkey, Signature, Slot,
     executed::StatusMeta,
-    store::{Batch, Space, Store, StoreError, Write},
+    store::{Batch, Space, Store, StoreError, Tenants, Write},
 };
 
 type Pairs = BTreeMap<(Space, Vec<u8>), bytes::Bytes>;
 
 #[derive(Default)]
-pub(super) struct Memory(RwLock<Pairs>);
+pub(super) struct Memory(RwLock<Pairs>, Tenants);
 
 impl Store for Memory {
+    fn tenants(&self) -> &Tenants {
+        &self.1
+    }
+
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<bytes::Bytes>, StoreError> {
         Ok(self.0.read().unwrap().get(&(space, key.to_vec())).cloned())
     }

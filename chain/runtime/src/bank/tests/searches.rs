@@ -88,7 +88,7 @@ fn block(parent: &Arc<Bank>, writes: impl IntoIterator<Item = (u8, AccountShared
     finish(child)
 }
 
-fn write_root(bank: &Bank) {
+pub(super) fn write_root(bank: &Bank) {
     bank.rooted_accounts().store().commit(&bank.root_batch(), true).unwrap();
     bank.squash();
     bank.written();
@@ -162,8 +162,8 @@ proptest! {
                     if is_written { write_root(&fork[0]) } else { fork[0].squash() }
                 }
                 Step::Root { .. } => {}
-                Step::Build => fork[0].build_index(&mut || true).unwrap(),
-                Step::Interrupt => fork[0].build_index(&mut || false).unwrap(),
+                Step::Build => fork[0].rooted_accounts().build_index(&mut || true).unwrap(),
+                Step::Interrupt => fork[0].rooted_accounts().build_index(&mut || false).unwrap(),
                 Step::Restart => fork = vec![restart(&fork[0])],
             }
             check(&fork[0]);
@@ -175,14 +175,14 @@ proptest! {
 #[test]
 fn an_index_outlives_a_restart_only_if_it_was_complete_as_of_the_stored_root() {
     let root = genesis();
-    root.build_index(&mut || false).unwrap();
-    assert!(!root.has_index());
-    root.build_index(&mut || true).unwrap();
-    assert!(root.has_index() && !restart(&root).has_index());
+    root.rooted_accounts().build_index(&mut || false).unwrap();
+    assert!(!root.rooted_accounts().has_index());
+    root.rooted_accounts().build_index(&mut || true).unwrap();
+    assert!(root.rooted_accounts().has_index() && !restart(&root).rooted_accounts().has_index());
 
     let second = block(&root, []);
     write_root(&second);
-    assert!(restart(&second).has_index());
+    assert!(restart(&second).rooted_accounts().has_index());
 
     // An earlier release moves the root, and leaves the index as it is.
     let third = block(&second, [(100, token_account(0, [0, 0], None, 1).into())]);
@@ -192,21 +192,21 @@ fn an_index_outlives_a_restart_only_if_it_was_complete_as_of_the_stored_root() {
         .retain(|write| !matches!(write, sundog_types::store::Write::Put(Space::Addresses, ..)));
     third.rooted_accounts().store().commit(&batch, true).unwrap();
     let restarted = restart(&third);
-    assert!(!restarted.has_index());
-    restarted.build_index(&mut || true).unwrap();
+    assert!(!restarted.rooted_accounts().has_index());
+    restarted.rooted_accounts().build_index(&mut || true).unwrap();
     check(&restarted);
 }
 
 #[test]
 fn a_search_reads_only_what_it_finds_and_a_closed_account_leaves_no_row() {
     let root = genesis();
-    root.build_index(&mut || true).unwrap();
+    root.rooted_accounts().build_index(&mut || true).unwrap();
     let search = Search::by(PROGRAMS[0], Key::TokenOwner(FIELDS[1]));
     let owned_by = |owner| token_account(0, [0, owner], None, 1).into();
 
     let created = block(&root, [(100, owned_by(0)), (101, owned_by(1)), (102, owned_by(1))]);
     write_root(&created);
-    let addresses = || root.rooted_accounts().addresses(&search, &[]);
+    let addresses = || root.rooted_accounts().addresses(&search, &[], None);
     assert_eq!(addresses(), Some(vec![address(101), address(102)]));
 
     write_root(&block(

@@ -51,19 +51,23 @@ fn merge(store: &Arc<FjallStore>) -> anyhow::Result<()> {
 
 /// Builds the index of the accounts, if the ledger is new or from an earlier release.
 fn build(view: &ArcSwapOption<View>, wakeups: &Receiver<()>) -> anyhow::Result<()> {
-    let root = view.load().as_ref().map(|view| Arc::clone(&view.finalized));
-    let Some(root) = root.filter(|root| root.is_rooted() && !root.has_index()) else {
+    // A bank that is held for the whole build would fill the undo log.
+    let accounts = view
+        .load()
+        .as_ref()
+        .map(|view| Arc::clone(view.finalized.rooted_accounts()));
+    let Some(accounts) = accounts.filter(|accounts| !accounts.has_index()) else {
         return Ok(());
     };
 
     // Resting as long as it has worked leaves the database time to merge its tables, and to take the node's writes.
     let mut resumed = Instant::now();
-    root.build_index(&mut || {
+    accounts.build_index(&mut || {
         std::thread::sleep(resumed.elapsed().min(Duration::from_millis(50)));
         resumed = Instant::now();
         !wakeups.is_disconnected()
     })?;
-    if root.has_index() {
+    if accounts.has_index() {
         tracing::debug!("the accounts are indexed");
     }
     Ok(())

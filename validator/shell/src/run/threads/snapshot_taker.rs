@@ -1,7 +1,7 @@
 //! Takes a snapshot every few slots, of the same block as the other nodes do.
 //!
-//! Copying the accounts takes a while, and the node does not wait for it. So we copy the accounts of a block above the
-//! root, which do not change while we read them. That one copy serves joining nodes in two forms:
+//! Copying the accounts takes a while, and the node does not wait for it. The block's bank keeps its state meanwhile,
+//! even if the root passes it. That one copy serves joining nodes in two forms:
 //!
 //! - An *archive* is a single file. It is published once its block is finalized.
 //! - A *sync directory* holds the accounts in compressed *parts*, for state sync. Once its block is finalized, it also
@@ -308,18 +308,15 @@ impl SnapshotTaker {
             Ok((name, parts)) => {
                 self.last_parts = parts.len();
                 self.newest = Some(Position::of(bank));
-                let draft = if bank.can_be_rebuilt() {
-                    Draft::new(bank, parts, &*self.blocks)
-                } else {
-                    None
-                };
+                let draft = |bank: &Bank| bank.can_be_rebuilt().then(|| Draft::new(bank, parts, &*self.blocks));
+                let draft = bank.read(draft).ok().flatten().flatten();
                 self.pending = Some(PendingSnapshot {
                     name,
                     bank_hash: bank.hash(),
                     draft,
                 });
             }
-            Err(error @ SnapshotError::Changed) => tracing::debug!(slot = %bank.slot(), %error, "no snapshot"),
+            Err(error @ SnapshotError::Expired(_)) => tracing::warn!(slot = %bank.slot(), %error, "no snapshot"),
             Err(error) => return Err(error.into()),
         }
         Ok(())

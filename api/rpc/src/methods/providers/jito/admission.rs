@@ -80,9 +80,13 @@ fn check_unexpired(
 
 /// Even a read lock would hold up that validator's votes.
 fn check_vote_accounts(bank: &dyn BankView, addresses: &[Vec<Pubkey>]) -> Result<(), RpcError> {
-    let mut accounts = addresses.iter().flatten().filter_map(|address| bank.account(address));
-    if accounts.any(|account| vote::check_id(account.owner())) {
-        return Err(RpcError::invalid_params("bundles cannot lock any vote accounts"));
+    for address in addresses.iter().flatten() {
+        if bank
+            .account(address)?
+            .is_some_and(|account| vote::check_id(account.owner()))
+        {
+            return Err(RpcError::invalid_params("bundles cannot lock any vote accounts"));
+        }
     }
     Ok(())
 }

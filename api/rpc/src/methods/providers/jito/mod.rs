@@ -11,7 +11,7 @@ use crate::{
     chain::{BankView, Chain, Simulation},
     cheater::Landing,
     encoding::wire::{DecodedTransaction, decode_transaction},
-    error::RpcError,
+    error::{INVALID_PARAMS, RpcError},
     methods::send::{landing, sanitize},
 };
 use solana_rpc_client_types::config::UiTransactionEncoding;
@@ -64,14 +64,17 @@ fn decode(
 fn sanitize_and_simulate(bank: &dyn BankView, bundle: &[DecodedTransaction]) -> Result<Vec<Simulation>, RpcError> {
     let mut messages = BTreeSet::new();
     for (index, decoded) in bundle.iter().enumerate() {
-        sanitize(bank, &decoded.transaction).map_err(|error| invalid_transaction(index, &error.message))?;
+        sanitize(bank, &decoded.transaction).map_err(|error| match error.code {
+            INVALID_PARAMS => invalid_transaction(index, &error.message),
+            _ => error,
+        })?;
         if !messages.insert(decoded.transaction.message.serialize()) {
             return Err(RpcError::invalid_params("Bundle contains duplicate transactions"));
         }
     }
 
     let transactions = bundle.iter().map(|decoded| decoded.transaction.clone()).collect();
-    bank.simulate_bundle(transactions)
+    bank.simulate_bundle(transactions)?
         .ok_or_else(RpcError::method_not_found)
 }
 

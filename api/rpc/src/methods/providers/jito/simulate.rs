@@ -155,11 +155,10 @@ impl Accounts<'_> {
         };
         let mut shown = Vec::new();
         for address in parse_addresses(&wanted.addresses, ACCOUNTS_MAX)? {
-            let account = self
-                .touched
-                .get(&address)
-                .cloned()
-                .or_else(|| self.bank.account(&address));
+            let account = match self.touched.get(&address) {
+                Some(account) => Some(account.clone()),
+                None => self.bank.account(&address)?,
+            };
             let account = account.filter(|account| account.lamports() > 0).unwrap_or_default();
             if !self.held.grow(account.data().len().div_ceil(3) * 4) {
                 return Err(RpcError::over_budget());

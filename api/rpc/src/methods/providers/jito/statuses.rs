@@ -26,14 +26,20 @@ pub(super) enum Outcome {
 
 /// `getBundleStatuses`, with null for a bundle that has not landed.
 pub(crate) fn get_bundle_statuses(chain: &dyn Chain, params: Params) -> Result<Value, RpcError> {
-    let statuses = landed_statuses(chain, params)?;
-    with_context(chain, chain.bank(Commitment::Processed).slot().get(), statuses)
+    let slot = context_slot(chain);
+    with_context(chain, slot, landed_statuses(chain, params)?)
 }
 
 /// `getBundleStatuses` as the block engine serves it. Its guide promises null too, but it omits the entry.
 pub(crate) fn get_landed_bundles(chain: &dyn Chain, params: Params) -> Result<Value, RpcError> {
+    let slot = context_slot(chain);
     let landed = Vec::from_iter(landed_statuses(chain, params)?.into_iter().flatten());
-    with_context(chain, chain.bank(Commitment::Processed).slot().get(), landed)
+    with_context(chain, slot, landed)
+}
+
+/// Read it before the statuses. A later slot would claim that a bundle which has just landed is not in that bank.
+fn context_slot(chain: &dyn Chain) -> u64 {
+    chain.bank(Commitment::Processed).slot().get()
 }
 
 fn landed_statuses(chain: &dyn Chain, params: Params) -> Result<Vec<Option<Value>>, RpcError> {
@@ -49,6 +55,7 @@ fn landed_statuses(chain: &dyn Chain, params: Params) -> Result<Vec<Option<Value
 /// `getInflightBundleStatuses`
 pub(crate) fn get_inflight_bundle_statuses(chain: &dyn Chain, params: Params) -> Result<Value, RpcError> {
     let engine = engine(chain)?;
+    let slot = context_slot(chain);
     let mut statuses = Vec::new();
     for id in ids(params)? {
         let found = engine
@@ -57,7 +64,7 @@ pub(crate) fn get_inflight_bundle_statuses(chain: &dyn Chain, params: Params) ->
         let outcome = found.map(|(receipt, progress, _)| outcome_of(chain, &receipt, progress));
         statuses.push(inflight_status(&id, outcome.as_ref()));
     }
-    with_context(chain, chain.bank(Commitment::Processed).slot().get(), statuses)
+    with_context(chain, slot, statuses)
 }
 
 /// `sundog_getBundle`: the in-flight status with its reason, by id or by the signature of any transaction.

@@ -2,7 +2,12 @@
 
 use super::engine;
 use crate::{
-    block_engine::BlockEngine, chain::Chain, commitment::Commitment, error::RpcError, methods::clock, params::Params,
+    block_engine::BlockEngine,
+    chain::Chain,
+    commitment::Commitment,
+    error::{Expired, RpcError},
+    methods::clock,
+    params::Params,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -24,16 +29,18 @@ pub(crate) fn get_tip_accounts(chain: &dyn Chain, mut params: Params) -> Result<
 }
 
 /// `GET /api/v1/bundles/tip_floor`. It is read from confirmed blocks, so every node gives the same numbers.
-pub(crate) fn tip_floor(chain: &dyn Chain) -> Option<Value> {
-    let engine = chain.block_engine()?;
+pub(crate) fn tip_floor(chain: &dyn Chain) -> Result<Option<Value>, Expired> {
+    let Some(engine) = chain.block_engine() else {
+        return Ok(None);
+    };
     let mut tips = landed_tips(chain, engine);
     if tips.is_empty() {
         tips.push(engine.tip_lamports_min());
     }
-    let now = clock(&*chain.bank(Commitment::Confirmed))
+    let now = clock(&*chain.bank(Commitment::Confirmed))?
         .unwrap_or_default()
         .unix_timestamp;
-    Some(json!([summarize(&tips, now)]))
+    Ok(Some(json!([summarize(&tips, now)])))
 }
 
 /// The latest tips, oldest first.

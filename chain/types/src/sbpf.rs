@@ -1,7 +1,10 @@
-//! Assembles tiny SBPF v3 programs, so that simulations and benchmarks need no Solana compiler.
+//! Assembles tiny SBPF programs, so that simulations and benchmarks need no Solana compiler.
 
 /// The bytes of one instruction.
 pub type Op = [u8; 8];
+
+/// How a 64-bit little-endian ELF file begins.
+const IDENT: [u8; 16] = *b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0";
 
 /// Returns from the program, with the result in register 0.
 pub const EXIT: Op = op(0x95, 0, 0, 0, 0);
@@ -63,7 +66,32 @@ pub const fn op(opcode: u8, destination: u8, source: u8, offset: i16, immediate:
     ]
 }
 
-/// The ELF file of a program that starts at its first instruction.
+/// Like [`elf`] for SBPF v0, which runs under the 3.1 rules too. The program can make no calls.
+#[must_use]
+pub fn elf_v0(code: &[Op]) -> Vec<u8> {
+    const HEADER_BYTES: u64 = 64;
+    const NAMES: &[u8; 24] = b"\0.text\0.shstrtab\0\0\0\0\0\0\0\0";
+    let words = |words: &[u64]| words.iter().flat_map(|word| word.to_le_bytes()).collect::<Vec<u8>>();
+    let halves = |halves: &[u16]| halves.iter().flat_map(|half| half.to_le_bytes()).collect::<Vec<u8>>();
+    let length = size_of_val(code) as u64;
+    let names_at = HEADER_BYTES + length;
+    [
+        IDENT.to_vec(),
+        // A shared object for BPF; where its entry and its headers are; their sizes and counts.
+        halves(&[3, 247, 1, 0]),
+        words(&[HEADER_BYTES, HEADER_BYTES, names_at + NAMES.len() as u64]),
+        halves(&[0, 0, 64, 56, 0, 64, 3, 2]),
+        code.concat(),
+        NAMES.to_vec(),
+        // The sections: none, the code, their names.
+        words(&[0; 8]),
+        words(&[1 | 1 << 32, 6, HEADER_BYTES, HEADER_BYTES, length, 0, 8, 0]),
+        words(&[7 | 3 << 32, 0, 0, names_at, 17, 0, 1, 0]),
+    ]
+    .concat()
+}
+
+/// The ELF file of an SBPF v3 program that starts at its first instruction.
 ///
 /// # Panics
 /// Never: plain numbers always encode.
@@ -74,9 +102,8 @@ pub fn elf(code: &[Op]) -> Vec<u8> {
     let code = code.as_flattened();
     let length = code.len() as u64;
 
-    let ident = *b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0";
     let header = (
-        ident,
+        IDENT,
         3_u16,
         247_u16,
         1_u32,

@@ -2,7 +2,12 @@
 //!
 //! Executing a batch does not change the bank, so a bundle needs no rollback: the leader commits the batch or drops it.
 
-use super::{Bank, Executed, Simulation, capture, execute::Item, groups::ExecuteOptions};
+use super::{
+    Bank, Executed, Simulation, capture,
+    execute::Item,
+    footprint::{Footprint, References},
+    groups::ExecuteOptions,
+};
 use crate::{genesis::minimum_lamports, retained::Kind};
 use solana_account::Account;
 use solana_transaction::versioned::VersionedTransaction;
@@ -38,7 +43,7 @@ pub struct Success {
 pub struct Failure {
     pub index: usize,
     pub error: TransactionError,
-    /// The accounts that the transaction uses.
+    /// The accounts that the transaction reads or writes.
     pub accounts: Vec<Pubkey>,
 }
 
@@ -64,33 +69,20 @@ pub fn tip_of(transaction: &VersionedTransaction, meta: &StatusMeta) -> u64 {
     tips.map(|(_, (before, after))| after.saturating_sub(*before)).sum()
 }
 
-/// Decides whether an executed bundle may be committed.
+/// Decides whether a bundle that was executed on `bank` may be committed.
 ///
 /// # Errors
 /// If any of its transactions did not succeed.
-pub fn outcome(executed: &Executed) -> Result<Success, Failure> {
+pub fn outcome(bank: &Bank, executed: &Executed) -> Result<Success, Failure> {
     let mut success = Success::default();
     for (index, item) in executed.items.iter().enumerate() {
-        let keys = item.transaction.message.static_account_keys();
-        let outcome = match &item.result {
-            Ok(outcome) => outcome,
-            Err(error) => {
-                return Err(Failure {
-                    index,
-                    error: error.clone(),
-                    accounts: keys.to_vec(),
-                });
-            }
+        let failure = |error: &TransactionError| Failure {
+            index,
+            error: error.clone(),
+            accounts: used_accounts(bank, &item.transaction),
         };
-        if let Err(error) = &outcome.meta.status {
-            let loaded = &outcome.meta.loaded_addresses;
-            let accounts = [keys, &loaded.writable, &loaded.readonly].concat();
-            return Err(Failure {
-                index,
-                error: error.clone(),
-                accounts,
-            });
-        }
+        let outcome = item.result.as_ref().map_err(failure)?;
+        outcome.meta.status.as_ref().map_err(failure)?;
 
         success.tip_lamports = success
             .tip_lamports
@@ -104,6 +96,16 @@ pub fn outcome(executed: &Executed) -> Result<Success, Failure> {
         );
     }
     Ok(success)
+}
+
+fn used_accounts(bank: &Bank, transaction: &VersionedTransaction) -> Vec<Pubkey> {
+    let Ok(tx) = bank.sanitize(transaction) else {
+        return transaction.message.static_account_keys().to_vec();
+    };
+    let references = |key: &Pubkey| bank.state.account(key).as_ref().map(References::of);
+    let mut accounts = Vec::new();
+    Footprint::General(&tx).for_each(&bank.state.features, references, |key, _| accounts.push(*key));
+    accounts
 }
 
 /// Executes transactions in order, each on the writes of those before it, and discards the result.

@@ -59,7 +59,7 @@ pub(super) enum ClockView {
 }
 
 impl ClockView {
-    pub(super) fn of(tx: &TransactionView<'_>, is_paused: bool) -> Self {
+    fn of(tx: &TransactionView<'_>, is_paused: bool) -> Self {
         let records_slot = |key: &Pubkey| [bpf_loader_upgradeable::ID, address_lookup_table::ID].contains(key);
         if tx.programs().any(vote::check_id)
             && tx
@@ -213,11 +213,19 @@ impl ClockOffset {
         Svm::new(self.shown_slot(state), state.position.epoch, &state.features)
     }
 
-    /// The SVM for transactions with this view, if the bank's does not serve. Votes call no deployed program, so they
-    /// never need a cache of their own.
+    /// Which slots a transaction sees. All see the same until the clock is moved or paused.
+    pub(super) fn view_of(&self, tx: &TransactionView<'_>) -> ClockView {
+        if self.slots_ahead == 0 && !self.is_paused() {
+            return ClockView::Shown;
+        }
+        ClockView::of(tx, self.is_paused())
+    }
+
+    /// The SVM for transactions with this view, if the bank's does not serve. Even a vote may need a cache of its own,
+    /// because the SVM compiles every program that a transaction lists.
     pub(super) fn svm_for(&self, state: &BankState, shared: &Svm, view: ClockView, needs_cache: bool) -> Option<Svm> {
         let svm = match view {
-            ClockView::Shown | ClockView::Running if needs_cache => self.new_svm(state),
+            _ if needs_cache => self.new_svm(state),
             ClockView::Shown => return None,
             ClockView::Ledger | ClockView::Running => shared.sibling(state.position.epoch),
         };

@@ -1,19 +1,17 @@
 //! Loads and executes transactions without changing the bank, and commits the result.
 //!
-//! First, each transaction is prepared with all checks that do not depend on other transactions in the batch. Then the
-//! transactions are executed in groups that do not affect each other (see `groups`).
+//! First, each transaction is prepared with its checks, which are put off if they depend on an earlier transaction (see
+//! `deferral`). Then the transactions are executed in groups that do not affect each other (see `groups`).
 
 use super::{
-    Bank, capture,
-    groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Ready},
+    Bank, capture, deferral,
+    groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Prepared, Ready},
 };
 use crate::{
-    layers::Seeded,
     rules::gates,
-    svm::{self, Checked, Cost, FastTransfer, Outcome, Quote, TransactionView},
+    svm::{self, Checked, Cost, FastTransfer, Outcome, Quote, Source, TransactionView},
     transaction,
 };
-use indexmap::IndexSet;
 use rayon::prelude::*;
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_message::{
@@ -40,6 +38,7 @@ const INSTRUCTION_ACCOUNTS_MAX: usize = 255;
 pub struct Executed {
     pub(super) slot: u64,
     pub(super) generation: u64,
+    pub(super) chunks: usize,
     pub(super) items: Vec<Item>,
 }
 
@@ -133,12 +132,9 @@ pub struct Simulation {
     pub accounts: Vec<(Pubkey, AccountSharedData)>,
 }
 
-/// A transaction's message hash, zeros if it failed before it was hashed, and what the checks said.
-type Prepared<'a> = (Hash, Result<Ready<'a>, TransactionError>);
-
 impl Bank {
     /// Loads and executes transactions with the same result as in order, one after another. The bank does not change.
-    /// Signatures are not checked. If a transaction occurs twice, the second one is refused.
+    /// Signatures are not checked. A second copy of a transaction that landed is refused.
     ///
     /// Commit the result before executing anything that should see it.
     #[must_use]
@@ -169,7 +165,7 @@ impl Bank {
     ) -> Executed {
         let count = transactions.len();
         let prepare = |index: usize| self.make_ready(&transactions[index], known_hashes.get(index), options);
-        let prepared: Vec<Prepared<'_>> = if count < 2 * LIGHT_CHUNK_MIN || rayon::current_num_threads() == 1 {
+        let mut prepared: Vec<Prepared<'_>> = if count < 2 * LIGHT_CHUNK_MIN || rayon::current_num_threads() == 1 {
             (0..count).map(prepare).collect()
         } else {
             (0..count)
@@ -178,23 +174,19 @@ impl Bank {
                 .map(prepare)
                 .collect()
         };
-        let mut seen = IndexSet::with_capacity_and_hasher(count, Seeded::new(&self.state.position.parent_hash));
+        deferral::defer_dependent(self, &transactions, &mut prepared);
+
         let (mut ready, mut hashes) = (Vec::with_capacity(count), Vec::with_capacity(count));
         let mut refused = Vec::new();
         for (index, (message_hash, checked)) in prepared.into_iter().enumerate() {
-            // A transaction that failed before it was hashed is refused each time, with its own error.
-            let is_new = message_hash == Hash::default() || seen.insert(message_hash);
-            match if is_new {
-                checked
-            } else {
-                Err(TransactionError::AlreadyProcessed)
-            } {
+            match checked {
                 Ok(checked) => ready.push((index, checked)),
                 Err(error) => refused.push((index, Err(error))),
             }
             hashes.push(message_hash);
         }
         let results = groups::run(self, &transactions, &hashes, ready, options);
+        let chunks = results.len();
         let mut items = Vec::with_capacity(count);
         for (transaction, message_hash) in transactions.into_iter().zip(hashes) {
             items.push(Item {
@@ -209,6 +201,7 @@ impl Bank {
         Executed {
             slot: self.state.position.slot,
             generation: self.generation,
+            chunks,
             items,
         }
     }
@@ -238,7 +231,8 @@ impl Bank {
                 let message_hash = hash();
                 (
                     message_hash,
-                    self.check(&tx, &message_hash).map(|checked| Ready::Svm(tx, checked)),
+                    self.check(&self.state, &tx, &message_hash)
+                        .map(|checked| Ready::Svm(tx, checked)),
                 )
             }
             Err(error) => (Hash::default(), Err(error)),
@@ -253,6 +247,15 @@ impl Bank {
         &self,
         transaction: &'a VersionedTransaction,
     ) -> Result<TransactionView<'a>, TransactionError> {
+        self.sanitize_on(&self.state, transaction)
+    }
+
+    /// Like [`Self::sanitize`], with the tables among `accounts`.
+    pub(super) fn sanitize_on<'a>(
+        &self,
+        accounts: &dyn Source,
+        transaction: &'a VersionedTransaction,
+    ) -> Result<TransactionView<'a>, TransactionError> {
         let active = |gate| self.state.features.has(gate);
         let message = &transaction.message;
         let is_wide = |called: &CompiledInstruction| called.accounts.len() > INSTRUCTION_ACCOUNTS_MAX;
@@ -264,12 +267,18 @@ impl Bank {
         if matches!(message, VersionedMessage::V1(_)) && !self.state.features.accepts_v1 {
             return Err(TransactionError::UnsupportedVersion);
         }
-        TransactionView::new(transaction, self, &self.state.features.locks)
+        let tables = Tables { bank: self, accounts };
+        TransactionView::new(transaction, tables, &self.state.features.locks)
     }
 
-    /// Checks its budget and age, and that it has not landed yet.
-    pub(super) fn check(&self, tx: &TransactionView<'_>, message_hash: &Hash) -> Result<Checked, TransactionError> {
-        let price = || self.price(tx).ok_or(TransactionError::BlockhashNotFound);
+    /// Checks its budget and age, and that it has not landed yet. Its nonce is read from `accounts`.
+    pub(super) fn check(
+        &self,
+        accounts: &dyn Source,
+        tx: &TransactionView<'_>,
+        message_hash: &Hash,
+    ) -> Result<Checked, TransactionError> {
+        let price = || self.price(accounts, tx).ok_or(TransactionError::BlockhashNotFound);
         let checked = svm::check(
             tx,
             &self.state.features,
@@ -292,7 +301,7 @@ impl Bank {
 
     /// The lamports per signature that apply to a transaction, if its blockhash or nonce is usable, and the nonce's
     /// account in that case.
-    fn price(&self, tx: &TransactionView<'_>) -> Option<(Option<Pubkey>, u64)> {
+    fn price(&self, accounts: &dyn Source, tx: &TransactionView<'_>) -> Option<(Option<Pubkey>, u64)> {
         let blockhash = tx.message().recent_blockhash();
         if self.recent.is_recent(blockhash) {
             return Some((None, self.recent.queue().lamports_per_signature(blockhash)?));
@@ -300,21 +309,20 @@ impl Bank {
         if self.recent.accepts_old(blockhash) && self.state.features.engine.durable_nonce(tx).is_none() {
             return Some((None, self.state.position.lamports_per_signature));
         }
-        self.nonce(tx).map(|(account, price)| (Some(account), price))
+        self.nonce(accounts, tx).map(|(account, price)| (Some(account), price))
     }
 
     /// The nonce account whose stored nonce replaces the blockhash, and its lamports per signature
-    /// (protocol/banks.md#age). Whether its authority has signed is checked when the transaction is executed:
-    /// one before it in the same batch may change the authority.
-    fn nonce(&self, tx: &TransactionView<'_>) -> Option<(Pubkey, u64)> {
+    /// (protocol/banks.md#age). The SVM checks that its authority has signed.
+    fn nonce(&self, accounts: &dyn Source, tx: &TransactionView<'_>) -> Option<(Pubkey, u64)> {
         let address = self.state.features.engine.durable_nonce(tx)?;
         let blockhash = tx.message().recent_blockhash();
         if *blockhash == *DurableNonce::from_blockhash(&self.recent.queue().last()).as_hash() {
             return None;
         }
-        let account = self
+        let (account, _) = accounts
             .account(&address)
-            .filter(|account| system_program::check_id(account.owner()))?;
+            .filter(|(account, _)| system_program::check_id(account.owner()))?;
         let versions: NonceVersions = bincode::deserialize(account.data()).ok()?;
         Some((
             address,
@@ -432,7 +440,7 @@ impl Bank {
             }
         }
 
-        groups::retain_independent(transactions, &mut ready, Seeded::new(&self.state.position.parent_hash));
+        groups::retain_independent(self, transactions, &mut ready);
         for (index, result) in groups::run(self, transactions, &hashes, ready, options)
             .into_iter()
             .flatten()
@@ -454,7 +462,7 @@ impl Bank {
         let transaction = unsigned(message);
         let tx = self.sanitize(&transaction).ok()?;
         let quote = svm::quote(&tx, &self.state.features).ok()?;
-        let (_, price) = self.price(&tx)?;
+        let (_, price) = self.price(&self.state, &tx)?;
         Some(if self.state.features.is_free(price) {
             0
         } else {
@@ -482,21 +490,39 @@ fn unsigned(message: &VersionedMessage) -> VersionedTransaction {
 
 impl AddressLoader for &Bank {
     fn load_addresses(self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError> {
+        let tables = Tables {
+            bank: self,
+            accounts: &self.state,
+        };
+        tables.load_addresses(lookups)
+    }
+}
+
+/// The lookup tables among some accounts, at a bank's slot.
+#[derive(Clone, Copy)]
+struct Tables<'a> {
+    bank: &'a Bank,
+    accounts: &'a dyn Source,
+}
+
+impl AddressLoader for Tables<'_> {
+    fn load_addresses(self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError> {
+        let Self { bank, accounts } = self;
         let mut loaded = LoadedAddresses::default();
         for lookup in lookups {
-            let table = self
+            let (table, _) = accounts
                 .account(&lookup.account_key)
                 .ok_or(AddressLoaderError::LookupTableAccountNotFound)?;
             if !address_lookup_table::check_id(table.owner()) {
                 return Err(AddressLoaderError::InvalidAccountOwner);
             }
             let known = |slot| {
-                self.state
+                bank.state
                     .sysvar::<Vec<(u64, Hash)>>(&sysvar::slot_hashes::ID)
                     .iter()
                     .any(|(known, _)| *known == slot)
             };
-            let addresses = transaction::pick(table.data(), lookup, self.cheats.clock.shown_slot(&self.state), &known)?;
+            let addresses = transaction::pick(table.data(), lookup, bank.cheats.clock.shown_slot(&bank.state), &known)?;
             loaded.writable.extend(addresses.writable);
             loaded.readonly.extend(addresses.readonly);
         }

@@ -1,14 +1,19 @@
 //! Executes prepared transactions, on several threads where they do not affect each other.
 //!
-//! Two transactions can affect each other only if they share an account that one of them writes. Groups of transactions
-//! that do not can run on different threads. Within a group the order is kept, so the result is the same as running all
-//! of them in order on one thread.
+//! Two transactions can affect each other only if one writes an account in the other's [`Footprint`]. Groups of
+//! transactions that do not can run on different threads. Within a group the order is kept, so the result is the same as
+//! running all of them in order on one thread.
 //!
 //! Within a group, plain transfers are executed directly, and the other transactions wait to go to the SVM together,
-//! since each call of it costs as much as a few transactions. A transfer overtakes those that wait unless they share an
-//! account with it.
+//! since each call of it costs as much as a few transactions. A transfer overtakes those that wait unless it writes an
+//! account in their footprints.
 
-use super::{Bank, capture, clock_offset::ClockView, gates::upcoming_gates, svm_queue::SvmQueue};
+use super::{
+    Bank, capture,
+    footprint::{Access, Footprint, References},
+    gates::upcoming_gates,
+    svm_queue::SvmQueue,
+};
 use crate::svm::recording::Verdict;
 use crate::{
     accounts::Stored,
@@ -24,6 +29,7 @@ use solana_transaction_error::TransactionError;
 use std::{
     cell::RefCell,
     cmp::Reverse,
+    collections::BTreeSet,
     ops::Range,
     sync::{Arc, OnceLock},
 };
@@ -42,6 +48,14 @@ const PREFLIGHT_UNITS_MAX: u64 = 1_400_000;
 /// The smallest chunk of work that takes about a microsecond each: plain transfers, and the checks before execution.
 pub(super) const LIGHT_CHUNK_MIN: usize = 256;
 
+/// How a machine divides a batch among its threads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Division {
+    pub threads: usize,
+    /// The least work that gets a thread of its own, in requested compute units. At least 1.
+    pub chunk_units_min: u64,
+}
+
 /// Options for executing transactions.
 #[derive(Clone, Copy)]
 pub(super) struct ExecuteOptions {
@@ -53,6 +67,8 @@ pub(super) struct ExecuteOptions {
     pub(super) fast: bool,
     /// The least work that gets a thread of its own, in requested compute units.
     pub(super) chunk_units_min: u64,
+    /// How many threads to divide the work for, if not for those of the pool.
+    pub(super) threads: Option<usize>,
     /// As what outcomes carry their inputs, if the node retains executions.
     pub(super) retains: Option<Kind>,
 }
@@ -63,6 +79,7 @@ impl ExecuteOptions {
         records: true,
         fast: true,
         chunk_units_min: CHUNK_UNITS_MIN,
+        threads: None,
         retains: Some(Kind::Block),
     };
     pub(super) const SIMULATION: Self = Self {
@@ -83,9 +100,23 @@ pub(super) enum Ready<'a> {
     Fast(FastTransfer, bool),
     /// It needs the SVM.
     Svm(TransactionView<'a>, Checked),
+    /// It is checked only when those before it have run, and may touch any account.
+    Deferred,
 }
 
+/// A transaction's message hash, zeros if it failed before it was hashed, and what the checks said.
+pub(super) type Prepared<'a> = (Hash, Result<Ready<'a>, TransactionError>);
+
 impl Ready<'_> {
+    /// `None` if it is deferred.
+    pub(super) fn footprint<'a>(&'a self, transaction: &'a VersionedTransaction) -> Option<Footprint<'a>> {
+        match self {
+            Self::Fast(fast, _) => Some(Footprint::Transfer(fast.written_keys(transaction))),
+            Self::Svm(tx, _) => Some(Footprint::General(tx)),
+            Self::Deferred => None,
+        }
+    }
+
     /// An estimate of its work, in compute units.
     fn units(&self) -> u64 {
         match self {
@@ -93,6 +124,7 @@ impl Ready<'_> {
             // A vote requests the default limit, and uses a hundredth of it.
             Self::Svm(tx, _) if is_simple_vote(tx.transaction()) => SVM_UNITS_MIN,
             Self::Svm(_, checked) => SVM_UNITS_MIN.max(checked.units().into()),
+            Self::Deferred => SVM_UNITS_MIN,
         }
     }
 }
@@ -102,6 +134,9 @@ type Ordered<'a> = Vec<(usize, Ready<'a>)>;
 /// Outcomes, each with the transaction's index in the batch.
 type Results = Vec<(usize, Result<Outcome, TransactionError>)>;
 
+/// Accounts by address, `None` where there is none.
+type Accounts = IndexMap<Pubkey, Option<Stored>, Seeded>;
+
 /// What all groups of a batch share.
 struct Batch<'a> {
     bank: &'a Bank,
@@ -109,6 +144,8 @@ struct Batch<'a> {
     message_hashes: &'a [Hash],
     options: ExecuteOptions,
     transfers: Option<FastPath>,
+    /// What was read from the bank to form the groups, so that it is not asked again.
+    fetched: Accounts,
     /// Created when the SVM is first needed.
     environment: OnceLock<Environment<'a>>,
 }
@@ -117,9 +154,12 @@ struct Batch<'a> {
 struct Group<'a, 'b> {
     batch: &'b Batch<'a>,
     /// The present state of the accounts that its transactions have read or written, so that the bank is asked only once
-    /// for each. `None` where there is no account.
-    accounts: RefCell<IndexMap<Pubkey, Option<Stored>, Seeded>>,
+    /// for each.
+    accounts: RefCell<Accounts>,
     results: Results,
+    /// The message hashes of the transactions that landed among the first `noted` results.
+    landed: BTreeSet<Hash>,
+    noted: usize,
     /// How often the SVM was called, and whether a program was deployed.
     flushes: usize,
     deployed: bool,
@@ -139,17 +179,19 @@ pub(super) fn run<'a>(
     let transfers = has_transfers
         .then(|| FastPath::new(&read, minimum, options.after))
         .flatten();
-    let batch = Batch {
+    let mut batch = Batch {
         bank,
         transactions,
         message_hashes,
         options,
         transfers,
+        fetched: no_accounts(bank),
         environment: OnceLock::new(),
     };
     let units: u64 = ready.iter().map(|(_, ready)| ready.units()).sum();
-    let threads = (units / options.chunk_units_min).min(rayon::current_num_threads() as u64);
-    if threads <= 1 {
+    let threads_max = options.threads.unwrap_or_else(rayon::current_num_threads);
+    let threads = (units / options.chunk_units_min).min(threads_max as u64);
+    if threads <= 1 || ready.iter().any(|(_, ready)| matches!(ready, Ready::Deferred)) {
         return vec![batch.run(ready)];
     }
 
@@ -157,12 +199,8 @@ pub(super) fn run<'a>(
     // thread that is free takes the one with the largest request, which lets all finish at about the same time.
     let heavy = ready.iter().filter(|(_, ready)| ready.units() >= HEAVY_UNITS).count() as u64;
     let chunk_units = units.div_ceil(threads + heavy.min(threads * EXTRA_CHUNKS_PER_THREAD));
-    let mut chunks = chunks(
-        transactions,
-        ready,
-        chunk_units,
-        Seeded::new(&bank.state.position.parent_hash),
-    );
+    let groups = groups(bank, transactions, &ready, &mut batch.fetched);
+    let mut chunks = chunks(ready, groups, chunk_units);
     if heavy == 0 {
         return chunks.into_par_iter().map(|chunk| batch.run(chunk)).collect();
     }
@@ -170,7 +208,11 @@ pub(super) fn run<'a>(
     chunks.into_iter().par_bridge().map(|chunk| batch.run(chunk)).collect()
 }
 
-fn environment(bank: &Bank, options: ExecuteOptions) -> Environment<'_> {
+fn no_accounts(bank: &Bank) -> Accounts {
+    Accounts::with_hasher(Seeded::new(&bank.state.position.parent_hash))
+}
+
+pub(super) fn environment(bank: &Bank, options: ExecuteOptions) -> Environment<'_> {
     let blockhash = bank.recent.queue().last();
     Environment {
         features: &bank.state.features,
@@ -189,7 +231,8 @@ fn environment(bank: &Bank, options: ExecuteOptions) -> Environment<'_> {
 
 impl<'a> Batch<'a> {
     fn run(&self, ready: Ordered<'a>) -> Results {
-        let indexes: Vec<usize> = ready.iter().map(|(index, _)| *index).collect();
+        let turn = |(index, ready): &(usize, Ready<'_>)| (*index, matches!(ready, Ready::Deferred));
+        let turns: Vec<(usize, bool)> = ready.iter().map(turn).collect();
         let mut group = Group::new(self, ready.len());
         let mut queue = SvmQueue::default();
         for (index, ready) in ready {
@@ -203,16 +246,20 @@ impl<'a> Batch<'a> {
         if !group.deployed {
             group.flush(&mut queue);
         }
-        let is_whole = group.results.len() == indexes.len();
+        let is_whole = group.results.len() == turns.len();
         if is_whole && (!group.deployed || group.flushes == 1) {
             return group.results;
         }
         // The SVM must not run changed programs before the next block, but it remembers which ones were changed only
-        // within a single call. So it gets the whole group at once.
-        let mut group = Group::new(self, indexes.len());
+        // within a single call. So it gets the whole group at once, unless a deferred transaction forces another call.
+        let mut group = Group::new(self, turns.len());
         queue.clear();
-        for index in indexes {
-            group.postpone(index, &mut queue);
+        for (index, is_deferred) in turns {
+            if is_deferred {
+                group.take_deferred(index, &mut queue);
+            } else {
+                group.postpone(index, &mut queue);
+            }
         }
         group.flush(&mut queue);
         group.results
@@ -227,6 +274,8 @@ impl<'a, 'b> Group<'a, 'b> {
             batch,
             accounts,
             results: Vec::with_capacity(length),
+            landed: BTreeSet::new(),
+            noted: 0,
             flushes: 0,
             deployed: false,
         }
@@ -235,14 +284,12 @@ impl<'a, 'b> Group<'a, 'b> {
     fn take(&mut self, index: usize, ready: Ready<'a>, queue: &mut SvmQueue<'a>) {
         let (fast, is_free) = match ready {
             Ready::Svm(tx, checked) => return queue.push(index, tx, checked),
+            Ready::Deferred => return self.take_deferred(index, queue),
             Ready::Fast(fast, is_free) => (fast, is_free),
         };
         let transaction = &self.batch.transactions[index];
-        // Its other accounts are reserved, so no transaction writes them.
-        if transaction.message.static_account_keys()[..fast.written]
-            .iter()
-            .any(|key| queue.may_use(key))
-        {
+        queue.note_footprints(&self.batch.bank.state.features, |key| self.references(key));
+        if fast.written_keys(transaction).iter().any(|key| queue.may_use(key)) {
             self.flush(queue);
         }
         let read = |key: &Pubkey| self.account(key).map(|(account, _)| account);
@@ -253,19 +300,33 @@ impl<'a, 'b> Group<'a, 'b> {
         }
     }
 
-    /// Leaves a transaction to the SVM, although it may look plain.
+    /// Runs the transactions before a deferred one, and checks it on what they leave.
+    fn take_deferred(&mut self, index: usize, queue: &mut SvmQueue<'a>) {
+        self.flush(queue);
+        let hashes = self.batch.message_hashes;
+        let landed = self.results[self.noted..].iter().filter(|(_, result)| result.is_ok());
+        self.landed.extend(landed.map(|(index, _)| hashes[*index]));
+        self.noted = self.results.len();
+        self.postpone(index, queue);
+    }
+
+    /// Checks a transaction on the group's accounts, and leaves it to the SVM, although it may look plain.
     fn postpone(&mut self, index: usize, queue: &mut SvmQueue<'a>) {
-        let Batch {
-            bank,
-            transactions,
-            message_hashes,
-            ..
-        } = *self.batch;
-        let check = |tx| bank.check(&tx, &message_hashes[index]).map(|checked| (tx, checked));
-        match bank.sanitize(&transactions[index]).and_then(check) {
+        match self.check(index) {
             Ok((tx, checked)) => queue.push(index, tx, checked),
             Err(error) => self.results.push((index, Err(error))),
         }
+    }
+
+    fn check(&self, index: usize) -> Result<(TransactionView<'a>, Checked), TransactionError> {
+        let bank = self.batch.bank;
+        let message_hash = &self.batch.message_hashes[index];
+        let tx = bank.sanitize_on(self, &self.batch.transactions[index])?;
+        let checked = bank.check(self, &tx, message_hash)?;
+        if self.landed.contains(message_hash) {
+            return Err(TransactionError::AlreadyProcessed);
+        }
+        Ok((tx, checked))
     }
 
     /// Makes the SVM execute the waiting transactions.
@@ -275,21 +336,11 @@ impl<'a, 'b> Group<'a, 'b> {
         }
         self.flushes += 1;
         let bank = self.batch.bank;
-        let is_paused = bank.cheats.clock.is_paused();
-        if bank.cheats.clock.slots_ahead == 0 && !is_paused {
-            self.execute(&bank.svm, queue, 0..queue.transactions.len());
-            return queue.clear();
-        }
+        let clock = &bank.cheats.clock;
         let mut start = 0;
-        for run in queue
-            .transactions
-            .chunk_by(|a, b| ClockView::of(a, is_paused) == ClockView::of(b, is_paused))
-        {
+        for run in queue.transactions.chunk_by(|a, b| clock.view_of(a) == clock.view_of(b)) {
             // A program that an earlier run changed must not come from the shared cache, nor get into it.
-            let own =
-                bank.cheats
-                    .clock
-                    .svm_for(&bank.state, &bank.svm, ClockView::of(&run[0], is_paused), self.deployed);
+            let own = clock.svm_for(&bank.state, &bank.svm, clock.view_of(&run[0]), self.deployed);
             self.execute(own.as_ref().unwrap_or(&bank.svm), queue, start..start + run.len());
             start += run.len();
         }
@@ -346,6 +397,25 @@ impl<'a, 'b> Group<'a, 'b> {
         self.results.push((index, result));
     }
 
+    /// The SVM is about to read the same accounts, so this asks the bank nothing more.
+    fn references(&self, key: &Pubkey) -> Option<References> {
+        self.inspect(key, |stored| stored.map(|(account, _)| References::of(account)))
+    }
+
+    fn inspect<T>(&self, key: &Pubkey, look: impl FnOnce(Option<&Stored>) -> T) -> T {
+        let from_bank = || match self.batch.fetched.get(key) {
+            Some(fetched) => fetched.clone(),
+            None => Source::account(&self.batch.bank.state, key),
+        };
+        look(
+            self.accounts
+                .borrow_mut()
+                .entry(*key)
+                .or_insert_with(from_bank)
+                .as_ref(),
+        )
+    }
+
     /// Writes an account for the rest of the group, and returns its previous state.
     fn replace(&mut self, key: &Pubkey, account: &AccountSharedData) -> Option<AccountSharedData> {
         let state = &self.batch.bank.state;
@@ -359,8 +429,7 @@ impl<'a, 'b> Group<'a, 'b> {
 
 impl Source for Group<'_, '_> {
     fn account(&self, key: &Pubkey) -> Option<Stored> {
-        let from_bank = || Source::account(&self.batch.bank.state, key);
-        self.accounts.borrow_mut().entry(*key).or_insert_with(from_bank).clone()
+        self.inspect(key, |stored| stored.cloned())
     }
 
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
@@ -372,14 +441,8 @@ impl Source for Group<'_, '_> {
     }
 }
 
-/// Groups transactions that must stay in order, and fills chunks with groups until each has `chunk_units` of work.
-fn chunks<'a>(
-    transactions: &[VersionedTransaction],
-    ready: Ordered<'a>,
-    chunk_units: u64,
-    seed: Seeded,
-) -> Vec<Ordered<'a>> {
-    let groups = groups(transactions, &ready, seed);
+/// Fills chunks with whole groups, until each has `chunk_units` of work.
+fn chunks(ready: Ordered<'_>, groups: Vec<usize>, chunk_units: u64) -> Vec<Ordered<'_>> {
     let mut group_units = vec![0; ready.len()];
     for ((_, ready), group) in ready.iter().zip(&groups) {
         group_units[*group] += ready.units();
@@ -403,11 +466,13 @@ fn chunks<'a>(
 }
 
 /// Keeps the first transaction, and those that cannot affect each other or it, up to [`PREFLIGHT_UNITS_MAX`].
-pub(super) fn retain_independent(transactions: &[VersionedTransaction], ready: &mut Ordered<'_>, seed: Seeded) {
+pub(super) fn retain_independent(bank: &Bank, transactions: &[VersionedTransaction], ready: &mut Ordered<'_>) {
     if ready.len() < 2 {
         return;
     }
-    let mut groups = groups(transactions, ready, seed).into_iter().enumerate();
+    let mut groups = groups(bank, transactions, ready, &mut no_accounts(bank))
+        .into_iter()
+        .enumerate();
     let mut units = 0;
     ready.retain(|(_, ready)| {
         let (position, group) = groups.next().expect("every transaction has a group");
@@ -426,17 +491,30 @@ struct Users {
     readers: Vec<usize>,
 }
 
-/// For each transaction, the number of its group: the index of the group's first transaction.
-fn groups(transactions: &[VersionedTransaction], ready: &Ordered<'_>, seed: Seeded) -> Vec<usize> {
+/// For each transaction, the number of its group: the index of the group's first transaction. The accounts that this
+/// reads are added to `fetched`.
+fn groups(
+    bank: &Bank,
+    transactions: &[VersionedTransaction],
+    ready: &Ordered<'_>,
+    fetched: &mut Accounts,
+) -> Vec<usize> {
+    let seed = Seeded::new(&bank.state.position.parent_hash);
     let mut leader: Vec<usize> = (0..ready.len()).collect();
     let mut users = IndexMap::<Pubkey, Users, Seeded>::with_capacity_and_hasher(2 * ready.len(), seed);
+    fetched.reserve(2 * ready.len());
+    let mut references = |key: &Pubkey| {
+        let stored = fetched.entry(*key).or_insert_with(|| Source::account(&bank.state, key));
+        stored.as_ref().map(|(account, _)| References::of(account))
+    };
+
     for (position, (index, ready)) in ready.iter().enumerate() {
-        let mut uses = |key: &Pubkey, written: bool| {
+        let uses = |key: &Pubkey, access: Access| {
             let users = users.entry(*key).or_default();
             if let Some(writer) = users.writer {
                 join(&mut leader, writer, position);
             }
-            if written {
+            if access == Access::Write {
                 for reader in users.readers.drain(..) {
                     join(&mut leader, reader, position);
                 }
@@ -445,17 +523,9 @@ fn groups(transactions: &[VersionedTransaction], ready: &Ordered<'_>, seed: Seed
                 users.readers.push(position);
             }
         };
-        match ready {
-            // The programs of a plain transfer are reserved, so no transaction writes them.
-            Ready::Fast(fast, _) => {
-                let keys = transactions[*index].message.static_account_keys();
-                keys[..fast.written].iter().for_each(|key| uses(key, true));
-            }
-            Ready::Svm(tx, _) => tx
-                .keys()
-                .enumerate()
-                .for_each(|(index, key)| uses(key, tx.writes(index))),
-        }
+        let footprint = ready.footprint(&transactions[*index]);
+        let footprint = footprint.expect("a batch with a deferred transaction is not divided");
+        footprint.for_each(&bank.state.features, &mut references, uses);
     }
     (0..ready.len()).map(|position| find(&mut leader, position)).collect()
 }

@@ -23,10 +23,12 @@ mod cheats;
 mod clock_offset;
 mod consensus;
 mod cost_tracker;
+mod deferral;
 mod epoch_rewards;
 mod execute;
 mod fees;
 mod fields;
+mod footprint;
 mod gate_status;
 mod gates;
 mod groups;
@@ -37,6 +39,7 @@ mod parameters;
 mod prepared;
 mod reads;
 mod recent_blocks;
+pub mod reference;
 mod reservation;
 pub mod retained;
 mod rooting;
@@ -57,6 +60,7 @@ pub use execute::{Executed, Simulation};
 pub(crate) use fees::Fees;
 pub use fields::RestoreError;
 pub use gate_status::{GateMoment, GateStatus};
+pub use groups::Division;
 #[cfg(test)]
 pub(crate) use lifecycle::BankError;
 

@@ -3,8 +3,9 @@
 use super::{
     Bank,
     cost_tracker::{CostTracker, Shortfall},
+    footprint::Footprint,
 };
-use crate::svm::{self, Cost, FastTransfer, TransactionView, cost};
+use crate::svm::{Cost, FastTransfer, TransactionView, cost};
 use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::Pubkey;
 
@@ -22,11 +23,10 @@ enum Written<'a> {
 
 impl Reservation<'_> {
     pub(super) fn written(&self) -> impl Iterator<Item = &Pubkey> + Clone {
-        let (keys, view) = match &self.written {
-            Written::Keys(keys) => (*keys, None),
-            Written::InView(view) => (&[][..], Some(view)),
-        };
-        keys.iter().chain(view.into_iter().flat_map(|view| view.written()))
+        match &self.written {
+            Written::Keys(keys) => Footprint::Transfer(keys).writes(),
+            Written::InView(view) => Footprint::General(view).writes(),
+        }
     }
 }
 
@@ -70,22 +70,20 @@ impl Bank {
         self.state.limits.account
     }
 
-    pub(super) fn reservation<'a>(&self, transaction: &'a VersionedTransaction) -> Option<Reservation<'a>> {
-        let keys = transaction.message.static_account_keys();
-        if svm::is_costed_as_vote(transaction)
-            && let Some(cost) = cost::of_votes(&self.state.features)
-        {
-            // The accounts that it writes are among these. Nobody writes the others.
-            let written = Written::Keys(keys);
-            return Some(Reservation { cost, written });
-        }
+    /// Whether a transaction counts against the limit of this account.
+    #[must_use]
+    pub fn is_charged_to(&self, transaction: &VersionedTransaction, account: &Pubkey) -> bool {
+        self.reservation(transaction)
+            .is_some_and(|reservation| reservation.written().any(|key| key == account))
+    }
 
+    pub(super) fn reservation<'a>(&self, transaction: &'a VersionedTransaction) -> Option<Reservation<'a>> {
         let Some(fast) = FastTransfer::read(transaction, &self.state.features) else {
             return self.general_reservation(transaction);
         };
         Some(Reservation {
             cost: fast.cost_max(transaction),
-            written: Written::Keys(&keys[..fast.written]),
+            written: Written::Keys(fast.written_keys(transaction)),
         })
     }
 

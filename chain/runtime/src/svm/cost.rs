@@ -18,7 +18,7 @@ const ED25519_SIGNATURE_STRICT: u64 = 2_400;
 const SYSTEM_INSTRUCTION_BYTES_MAX: usize = 1_232;
 
 /// The fixed cost of a simple vote, unless votes are costed like other transactions.
-pub(crate) fn of_votes(features: &Features) -> Option<Cost> {
+fn of_votes(features: &Features) -> Option<Cost> {
     (!features.has(&gates::remove_simple_vote_from_cost_model::ID)).then_some(Cost::VOTE)
 }
 

@@ -48,7 +48,7 @@ const TRANSFER_TAG: [u8; 4] = [2, 0, 0, 0];
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FastTransfer {
     /// How many of its accounts are writable. They come before the programs.
-    pub(crate) written: usize,
+    written: usize,
     priority_fee: u64,
     units_max: u64,
     bytes_max: u32,
@@ -127,6 +127,11 @@ impl FastTransfer {
         } else {
             Some(fast)
         }
+    }
+
+    /// The accounts that it may write.
+    pub(crate) fn written_keys<'a>(&self, transaction: &'a VersionedTransaction) -> &'a [Pubkey] {
+        &transaction.message.static_account_keys()[..self.written]
     }
 
     /// What a leader reserves for such a transaction: the limits that it requests, as for any other.

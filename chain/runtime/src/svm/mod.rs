@@ -31,7 +31,7 @@ pub use loading::check_program;
 pub(crate) use loading::elf_in;
 pub(crate) use outcome::Outcome;
 pub(crate) use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
-pub(crate) use view::{TransactionView, is_costed_as_vote};
+pub(crate) use view::TransactionView;
 
 use crate::{
     genesis::ChainSettings,

@@ -149,22 +149,18 @@ impl<'a> TransactionView<'a> {
             .map(|(_, key)| key)
     }
 
+    /// Whether the cost model takes it for a vote. Like Agave, it accepts any instruction of the vote program, while
+    /// [`sundog_types::vote::is_simple_vote`] accepts only those that vote.
     pub(crate) fn is_costed_as_vote(&self) -> bool {
-        is_costed_as_vote(self.transaction)
+        let VersionedMessage::Legacy(message) = self.message() else {
+            return false;
+        };
+        let [instruction] = message.instructions.as_slice() else {
+            return false;
+        };
+        let program = message.account_keys.get(usize::from(instruction.program_id_index));
+        self.transaction.signatures.len() < 3 && program.is_some_and(vote::check_id)
     }
-}
-
-/// Whether the cost model takes a transaction for a vote. Like Agave, it accepts any instruction of the vote program,
-/// while [`sundog_types::vote::is_simple_vote`] accepts only those that vote.
-pub(crate) fn is_costed_as_vote(transaction: &VersionedTransaction) -> bool {
-    let VersionedMessage::Legacy(message) = &transaction.message else {
-        return false;
-    };
-    let [instruction] = message.instructions.as_slice() else {
-        return false;
-    };
-    let program = message.account_keys.get(usize::from(instruction.program_id_index));
-    transaction.signatures.len() < 3 && program.is_some_and(vote::check_id)
 }
 
 impl SVMStaticMessage for TransactionView<'_> {

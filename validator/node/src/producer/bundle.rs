@@ -27,7 +27,7 @@ pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &
     }
 
     let may_be_behind = candidate.is_early_in(slot);
-    let success = match bundle::outcome(&batch.executed) {
+    let success = match bundle::outcome(&batch.bank, &batch.executed) {
         Ok(success) => success,
         Err(failure) if may_be_behind && failure.error == TransactionError::BlockhashNotFound => {
             auction.requeue(candidate, slot.next());

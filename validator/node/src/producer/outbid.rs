@@ -3,7 +3,7 @@
 //! A *rival* is a transaction in the block that counts against the same limit. To get in, a transaction must rank above
 //! the cheapest rivals whose units together cover what it lacks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use sundog_gulfstream::{Contest, TransactionTracer, VerifiedTransaction, price};
 use sundog_runtime::{Bank, Shortfall};
 use sundog_types::{Pubkey, executed::ExecutedTransaction};
@@ -49,7 +49,7 @@ pub(super) fn trace_outbid(
 
         let rivals = rivals_by_limit
             .entry(account)
-            .or_insert_with(|| rivals_for(block, account));
+            .or_insert_with(|| rivals_for(bank, block, account));
         let Some(priority) = priority_to_beat(rivals, units) else {
             continue;
         };
@@ -65,10 +65,10 @@ pub(super) fn trace_outbid(
 }
 
 /// The transactions that count against the limit of an account, or of the whole block, cheapest first.
-fn rivals_for(block: &[ExecutedTransaction], account: Option<Pubkey>) -> Vec<Rival> {
+fn rivals_for(bank: &Bank, block: &[ExecutedTransaction], account: Option<Pubkey>) -> Vec<Rival> {
     let mut rivals = Vec::new();
     for executed in block {
-        if account.is_none_or(|account| writes(executed, &account)) {
+        if account.is_none_or(|account| writes(bank, executed, &account)) {
             rivals.push(Rival {
                 priority: price(&executed.transaction).priority(),
                 units: executed.meta.cost_units.unwrap_or(0),
@@ -80,12 +80,11 @@ fn rivals_for(block: &[ExecutedTransaction], account: Option<Pubkey>) -> Vec<Riv
     rivals
 }
 
-fn writes(executed: &ExecutedTransaction, account: &Pubkey) -> bool {
-    let message = &executed.transaction.message;
-    match message.static_account_keys().iter().position(|key| key == account) {
-        Some(index) => message.is_maybe_writable_with_reserved_addresses(index, None::<&BTreeSet<Pubkey>>),
-        None => executed.meta.loaded_addresses.writable.contains(account),
-    }
+fn writes(bank: &Bank, executed: &ExecutedTransaction, account: &Pubkey) -> bool {
+    // Few transactions even list it, and asking the bank resolves their lookup tables again.
+    let is_listed = executed.transaction.message.static_account_keys().contains(account)
+        || executed.meta.loaded_addresses.writable.contains(account);
+    is_listed && bank.is_charged_to(&executed.transaction, account)
 }
 
 /// The priority of the last rival that has to give way to free this many units.

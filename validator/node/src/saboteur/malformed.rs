@@ -3,7 +3,7 @@
 use solana_instruction::{AccountMeta, Instruction};
 use solana_sdk_ids::{bpf_loader_upgradeable::ID as LOADER, system_program, sysvar};
 use solana_system_interface::instruction::{create_account_with_seed, transfer};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, sbpf};
 
 /// The bytes of the loader's own state in a buffer, and in a program's account.
 const BUFFER_STATE: u64 = 37;
@@ -13,23 +13,7 @@ const LAMPORTS: u64 = 10_000_000;
 
 /// An ELF file of 296 bytes, whose program returns 0.
 fn elf() -> Vec<u8> {
-    let words = |words: &[u64]| words.iter().flat_map(|word| word.to_le_bytes()).collect::<Vec<u8>>();
-    let halves = |halves: &[u16]| halves.iter().flat_map(|half| half.to_le_bytes()).collect::<Vec<u8>>();
-    [
-        b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0".to_vec(),
-        // A shared object for BPF; where its entry and its headers are; their sizes and counts.
-        halves(&[3, 247, 1, 0]),
-        words(&[64, 64, 104]),
-        halves(&[0, 0, 64, 56, 0, 64, 3, 2]),
-        // `mov r0, 0` and `exit`.
-        words(&[0xb7, 0x95]),
-        b"\0.text\0.shstrtab\0\0\0\0\0\0\0\0".to_vec(),
-        // The sections: none, the code, their names.
-        words(&[0; 8]),
-        words(&[1 | 1 << 32, 6, 64, 64, 16, 0, 8, 0]),
-        words(&[7 | 3 << 32, 0, 0, 80, 17, 0, 1, 0]),
-    ]
-    .concat()
+    sbpf::elf_v0(&[sbpf::set(0, 0), sbpf::EXIT])
 }
 
 /// Deploys that file with one byte changed, by its number. Number 0 changes none. The last instruction fails in any

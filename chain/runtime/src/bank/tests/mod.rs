@@ -7,6 +7,7 @@ mod collectors;
 mod detached;
 mod fast_transfer;
 mod misc;
+mod order;
 mod preflight;
 mod readers;
 mod rules;

@@ -8,6 +8,7 @@ pub(super) mod page;
 mod progress;
 mod report;
 mod search;
+mod seeds;
 mod shards;
 mod stress;
 mod summary;

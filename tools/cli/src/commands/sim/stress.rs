@@ -1,18 +1,14 @@
 //! `sundog sim stress`.
 
-use super::{chaos::range, monitor::Monitor, search::INTERRUPTED, shards};
+use super::seeds::{SeedArgs, print_counts};
 use anyhow::{bail, ensure};
 use clap::Args;
-use rayon::prelude::*;
 use serde::Serialize;
-use std::{collections::BTreeMap, ops::Range, path::PathBuf};
+use std::{collections::BTreeMap, ops::Range};
 use sundog_faults::notation::listed;
 use sundog_reports::queries::text::counted;
 use sundog_sim::stress::{self, Disruption, Plan, StressOutcome};
-use sundog_terminal::{say, say_json, tell};
-
-/// A search reports its progress, and may stop, after this many seeds for each CPU.
-const ROUND_SEEDS_PER_CPU: u64 = 8;
+use sundog_terminal::{say, say_json};
 
 /// Arguments of `sundog sim stress`.
 #[derive(Args)]
@@ -21,21 +17,8 @@ const ROUND_SEEDS_PER_CPU: u64 = 8;
     sundog sim stress --all-faults --seeds 0..300"
 )]
 pub(crate) struct StressArgs {
-    /// Run this seed, and print its plan.
-    #[arg(long, default_value_t = 1, conflicts_with = "seeds")]
-    seed: u64,
-    /// Range of seeds to run on all CPUs, as FROM..TO with TO excluded.
-    #[arg(long, value_parser = range)]
-    seeds: Option<Range<u64>>,
-    /// Run one part of --seeds, such as 2/8.
-    #[arg(long, requires = "seeds", value_name = "I/N")]
-    shard: Option<sundog_runner::Shard>,
-    /// Write the result to this directory, for `sundog merge`.
-    #[arg(long, requires = "seeds", value_name = "DIR")]
-    report: Option<PathBuf>,
-    /// Continue after a violation, and list every failing seed.
-    #[arg(long, requires = "seeds")]
-    keep_going: bool,
+    #[command(flatten)]
+    seeds: SeedArgs,
     /// Run Alpenglow instead of Tower BFT.
     #[arg(long)]
     alpenglow: bool,
@@ -151,46 +134,23 @@ impl Totals {
     }
 }
 
-/// Lists how many seeds reached each name, and then the names that none did.
-fn print_counts<'a>(title: &str, counts: impl Iterator<Item = (&'a str, u64)>) {
-    let (mut reached, mut missed) = (Vec::new(), Vec::new());
-    for (name, seeds) in counts {
-        if seeds > 0 {
-            reached.push(format!("{name} {seeds}"))
-        } else {
-            missed.push(name)
-        }
-    }
-    if !reached.is_empty() {
-        say(format_args!("{title} reached: {}", reached.join(", ")));
-    }
-    if !missed.is_empty() {
-        say(format_args!("{title} not reached: {}", missed.join(", ")));
-    }
-}
-
 pub(crate) fn run(args: &StressArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off");
-    match &args.seeds {
-        Some(all) => {
-            let own = args.shard.map_or(all.clone(), |shard| shard.seed_range(all));
-            let command = args.command(&format!("--seeds {}..{}", all.start, all.end));
-            shards::search(args.report.as_deref(), (command, args.shard), &own, || {
-                search(args, &own)
-            })
-        }
-        None => run_one(args),
-    }
+    args.seeds.run(
+        |seeds| args.command(seeds),
+        || run_one(args),
+        |seeds| search(args, seeds),
+    )
 }
 
 fn run_one(args: &StressArgs) -> anyhow::Result<()> {
-    let mut plan = args.plan(args.seed);
+    let mut plan = args.plan(args.seeds.seed);
     if let Some(indexes) = &args.episodes {
         let count = plan.episodes.len();
         if let Some(index) = indexes.iter().find(|index| **index >= count) {
             bail!(
                 "seed {} has no episode {index}; it has {count}, which count from 0",
-                args.seed
+                args.seeds.seed
             );
         }
         plan = plan.with_episodes(indexes);
@@ -211,43 +171,29 @@ fn run_one(args: &StressArgs) -> anyhow::Result<()> {
     ensure!(
         outcome.violations.is_empty(),
         "seed {} broke a rule; set RUST_LOG=info to see the nodes' logs",
-        args.seed
+        args.seeds.seed
     );
     Ok(())
 }
 
 fn search(args: &StressArgs, seeds: &Range<u64>) -> anyhow::Result<()> {
-    let mut monitor = Monitor::start(seeds, seeds.start)?;
     let mut totals = Totals::default();
-    let mut next = seeds.start;
-    while next < seeds.end && (args.keep_going || totals.failures.is_empty()) {
-        let end = seeds
-            .end
-            .min(next.saturating_add(ROUND_SEEDS_PER_CPU * rayon::current_num_threads() as u64));
-        let play = |seed| {
-            let outcome = (!monitor.interrupt.is_asked()).then(|| stress::run(&args.plan(seed)));
-            monitor.advance();
-            outcome
-        };
-        let round: Option<Vec<_>> = Vec::from_iter(next..end)
-            .into_par_iter()
-            .with_max_len(1)
-            .map(play)
-            .collect();
-        let Some(round) = round else { break };
+    let add = |outcome: StressOutcome| {
+        let has_failed = !outcome.violations.is_empty();
+        totals.add(&args.plan(outcome.seed), outcome);
+        has_failed
+    };
+    let mut sweep = args.seeds.sweep(seeds, |seed| stress::run(&args.plan(seed)), add)?;
 
-        round
-            .into_iter()
-            .for_each(|outcome| totals.add(&args.plan(outcome.seed), outcome));
-        next = end;
-        monitor.end_round(next, totals.failures.len() as u64);
-    }
     // Whoever keeps going wants the list of seeds, and can shrink each of them afterward.
-    if let Some(first) = totals.failures.first().filter(|_| args.all_faults && !args.keep_going) {
-        let goes_on = || !monitor.interrupt.is_asked();
-        totals.shrunk_episodes = Some(stress::shrink(&args.plan(first.seed), &first.violations[0], &goes_on));
+    if args.all_faults
+        && !args.seeds.keep_going
+        && let Some(first) = totals.failures.first()
+    {
+        let plan = args.plan(first.seed);
+        totals.shrunk_episodes = Some(stress::shrink(&plan, &first.violations[0], &|| sweep.goes_on()));
     }
-    monitor.finish();
+    sweep.finish();
 
     if args.json {
         say_json(&totals);
@@ -257,22 +203,15 @@ fn search(args: &StressArgs, seeds: &Range<u64>) -> anyhow::Result<()> {
             totals.print_reach();
         }
     }
-    if let Some(first) = totals.failures.first() {
-        let mut command = args.command(&format!("--seed {}", first.seed));
-        if let Some(episodes) = &totals.shrunk_episodes {
-            command = format!("{command} --episodes {}", listed(episodes))
+
+    let repeat = totals.failures.first().map(|first| {
+        let command = args.command(&format!("--seed {}", first.seed));
+        match &totals.shrunk_episodes {
+            Some(episodes) => format!("{command} --episodes {}", listed(episodes))
                 .trim_end()
-                .to_owned();
+                .to_owned(),
+            None => command,
         }
-        let failed = counted(totals.failures.len() as u64, "seed");
-        bail!("{failed} broke a rule; repeat the first with `{command}`");
-    }
-    if next < seeds.end {
-        tell(format_args!(
-            "stopped before seed {next}; to continue, pass --seeds {next}..{}",
-            seeds.end
-        ));
-        std::process::exit(INTERRUPTED);
-    }
-    Ok(())
+    });
+    sweep.verdict(repeat)
 }

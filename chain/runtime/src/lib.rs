@@ -19,6 +19,8 @@
 //! What would be slow, and how it is made fast:
 //!
 //! - Plain transfers do not need the SVM. `svm::fast_transfer` executes them, with the same outcome.
+//! - Transactions run out of order and on several threads where `bank::footprint` shows that they cannot affect each
+//!   other.
 //! - The SVM reads a transaction through `svm::view`, which borrows it, and gets many transactions in each call.
 //! - An account that a bank did not change may be in any of the unrooted banks below. `layers` finds it with an index
 //!   over all of them. The status cache finds signatures in a similar way, with `runs`.

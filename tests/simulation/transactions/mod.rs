@@ -1,6 +1,7 @@
 //! Gulf Stream and the scheduler: transfers, bundles and overload.
 
 mod bundles;
+mod execution;
 mod overload;
 mod senders;
 mod stress;

@@ -9,7 +9,7 @@
 //!
 //! Five simulations share that engine, each in its own folder. `world/` runs full validators, for which [`chaos`] draws
 //! faults, and [`stress`] draws heavy load and slow hosts. The others run one protocol alone: [`votes`] for Tower BFT,
-//! [`votor`] for Alpenglow, [`gossip`], and [`spread`] for Turbine.
+//! [`votor`] for Alpenglow, [`gossip`], and [`spread`] for Turbine. [`execution`] needs no engine: it runs only banks.
 //!
 //! # Invariants
 //! - A seed gives one history, on every machine.
@@ -24,6 +24,7 @@ mod coverage;
 mod cuts;
 mod draw;
 mod engine;
+pub mod execution;
 mod fake_signatures;
 pub mod gossip;
 mod invariants;

@@ -1,6 +1,7 @@
 //! `sundog sim`.
 
 mod chaos;
+mod execution;
 mod gossip;
 mod monitor;
 pub(super) mod network;
@@ -76,6 +77,8 @@ const ALWAYS_NODES: usize = 64;
 enum Sim {
     /// Search for halts under heavy load, slow hosts, short epochs and short retention.
     Stress(stress::StressArgs),
+    /// Search for a block whose result depends on how it is cut into batches and threads.
+    Execution(execution::ExecutionArgs),
     /// Measure propagation, confirmation and finality on a mainnet-sized cluster.
     Network(Box<network::NetworkArgs>),
     /// Run only Turbine and repair on up to 50,000 nodes, and measure block propagation.
@@ -99,6 +102,7 @@ fn fits(nodes: usize, memory_bytes: Option<u64>) -> anyhow::Result<()> {
 pub(crate) fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     match &args.what {
         Some(Sim::Stress(args)) => return stress::run(args),
+        Some(Sim::Execution(args)) => return execution::run(args),
         Some(Sim::Network(args)) => return network::run(args, version),
         Some(Sim::Turbine(args)) => return turbine::run(args),
         Some(Sim::Gossip(args)) => return gossip::run(args),

@@ -91,7 +91,10 @@ pub use details::{put_block, put_header};
 pub use error::LedgerError;
 pub use frozen::FrozenBlock;
 pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Order, Page, Window};
-pub use index::rooted_signatures::{Depth, RootedSignatures};
+pub use index::{
+    merge::RUN_BLOCKS,
+    rooted_signatures::{Depth, RootedSignatures},
+};
 pub use keys::Place;
 pub use memory::{MemoryStore, PENDING_MAX};
 pub use meta::SlotMeta;

@@ -164,7 +164,7 @@ impl Fixture {
     /// Returns how many runs it made.
     fn root_and_merge(&self, root: u64) -> usize {
         self.write(|batch| set_root(batch, Slot::new(root), &[]));
-        let batches = std::iter::repeat_with(|| self.ledger.merge_indexes().unwrap());
+        let batches = std::iter::repeat_with(|| self.ledger.merge_indexes(RUN_BLOCKS).unwrap());
         batches
             .take_while(|batch| !batch.is_empty())
             .map(|batch| self.commit(&batch))

@@ -136,12 +136,13 @@ impl Ledger {
         }))
     }
 
-    /// The changes that merge the index tables of rooted blocks into one run. Empty if too few blocks have been rooted
-    /// since the last run. Lookups give the same results before and after. Commit the batch before the next call.
+    /// The changes that merge the index tables of rooted blocks into one run of `run_blocks` blocks, which is at most
+    /// [`RUN_BLOCKS`](crate::RUN_BLOCKS). Empty if too few blocks have been rooted since the last run. Lookups give the
+    /// same results before and after. Commit the batch before the next call.
     ///
     /// # Errors
     /// If the store fails or a table does not decode.
-    pub fn merge_indexes(&self) -> Result<Batch, LedgerError> {
-        Indexes { ledger: self }.merge()
+    pub fn merge_indexes(&self, run_blocks: usize) -> Result<Batch, LedgerError> {
+        Indexes { ledger: self }.merge(run_blocks)
     }
 }

@@ -93,6 +93,8 @@ pub struct Boot {
     pub sync: SyncBounds,
     /// Which blocks the ledger keeps.
     pub retention: Retention,
+    /// The most rows that a purge removes at each root: [`PURGE_ROWS`](crate::PURGE_ROWS), except in tests.
+    pub purge_rows: usize,
     /// How many slots the node may be behind and still report that it is healthy.
     pub health_distance_slots: u64,
     /// The machine that it runs on.
@@ -281,7 +283,11 @@ impl Boot {
                 wait,
                 ..Cluster::default()
             },
-            storage: Storage::new(RetainedBlocks::new(self.retention, &ledger, root.slot())?, ledger),
+            storage: Storage::new(
+                RetainedBlocks::new(self.retention, &ledger, root.slot())?,
+                self.purge_rows,
+                ledger,
+            ),
             checks: Checks::default(),
             publisher: Publisher::new(now),
             counters: Default::default(),

@@ -71,6 +71,7 @@ pub(crate) fn boot(rules: GenesisRules, stakes: &[u64], change: impl FnOnce(&mut
         gossip: GossipSettings::default(),
         sync: SyncBounds::default(),
         retention: Retention::default(),
+        purge_rows: crate::PURGE_ROWS,
         health_distance_slots: 32,
         timing: Timing::default(),
         leads_without_vote: false,

@@ -97,7 +97,10 @@ pub use ports::{Effect, Event, Input, Notice, transactions_batch};
 pub use replay::{bank_forks::BankForks, progress::Frozen};
 pub use restart::{RestartOrder, agree, blocks_above, prepare_rollback};
 pub use saboteur::Saboteur;
-pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};
+pub use storage::{
+    PURGE_ROWS,
+    retention::{LEDGER_SLOTS_MIN, Retention},
+};
 pub use sundog_gulfstream::TpuRules;
 pub use survey::{discard_unrooted, survey};
 pub use timing::Timing;

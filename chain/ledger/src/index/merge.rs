@@ -24,7 +24,7 @@ use sundog_types::{
 
 /// A run ends with this many blocks that have transactions, or with the block that reaches this many transactions.
 /// Longer runs are cheaper to write and to search, but leave more recent tables to search.
-const RUN_BLOCKS: usize = 256;
+pub const RUN_BLOCKS: usize = 256;
 const RUN_TRANSACTIONS: usize = 32_768;
 /// Keeps a place within 64 bits however far a chain has warped.
 const RUN_SLOTS_MAX: u64 = 1 << (u64::BITS - POSITION_BITS);
@@ -39,9 +39,9 @@ struct Run {
 
 impl Indexes<'_> {
     /// See [`crate::Ledger::merge_indexes`].
-    pub(crate) fn merge(&self) -> Result<Batch, LedgerError> {
+    pub(crate) fn merge(&self, run_blocks: usize) -> Result<Batch, LedgerError> {
         let mut batch = Batch::default();
-        let Some((first, last)) = self.next_run()? else {
+        let Some((first, last)) = self.next_run(run_blocks.min(RUN_BLOCKS))? else {
             return Ok(batch);
         };
         let mut run = Run {
@@ -124,7 +124,7 @@ impl Indexes<'_> {
     }
 
     /// The first and the last slot of the next run, if it is full.
-    fn next_run(&self) -> Result<Option<(Slot, Slot)>, LedgerError> {
+    fn next_run(&self, run_blocks: usize) -> Result<Option<(Slot, Slot)>, LedgerError> {
         let Some(root) = self.ledger.root()? else {
             return Ok(None);
         };
@@ -137,7 +137,7 @@ impl Indexes<'_> {
             }
             run = Some((first, slot));
             transactions += Table::parse(&row)?.fingerprints();
-            if blocks == RUN_BLOCKS || transactions >= RUN_TRANSACTIONS {
+            if blocks == run_blocks || transactions >= RUN_TRANSACTIONS {
                 return Ok(run);
             }
         }

@@ -8,7 +8,7 @@
 //! An index only gives hints: readers check the transaction that they find.
 
 mod lookup;
-mod merge;
+pub(crate) mod merge;
 pub(crate) mod rooted_signatures;
 mod table;
 

@@ -75,6 +75,8 @@ fn new_world(plan: &Plan) -> World {
         real_timers: true,
         heavy_programs: true,
         ledger_slots: plan.ledger_slots,
+        purge_rows: None,
+        run_blocks: None,
         separate_hosts: plan.separate_hosts,
         slot_hashing: Duration::from_millis(plan.hashing_ms),
         lamports_per_byte: plan.activates_gates().then_some(gates::LOWEST_RENT),

@@ -77,6 +77,10 @@ pub struct Setup {
     pub heavy_programs: bool,
     /// How many slots below its root each node keeps, instead of a validator's default.
     pub ledger_slots: Option<u64>,
+    /// How many rows a purge removes at each root, instead of [`sundog_node::PURGE_ROWS`].
+    pub purge_rows: Option<usize>,
+    /// How many blocks with transactions an index merge takes, instead of [`sundog_ledger::RUN_BLOCKS`].
+    pub run_blocks: Option<usize>,
     /// Whether nodes skip a slow leader, as standalone validators do. By default they wait for it, as on a localnet.
     pub separate_hosts: bool,
     /// How long a host at full speed takes for the hashes of one slot. A leader pays it for each slot since its parent,
@@ -97,6 +101,8 @@ impl Setup {
             real_timers: false,
             heavy_programs: false,
             ledger_slots: None,
+            purge_rows: None,
+            run_blocks: None,
             separate_hosts: false,
             slot_hashing: Duration::ZERO,
             lamports_per_byte: None,

@@ -15,7 +15,7 @@ use sundog_types::{
 };
 
 /// The most rows removed from the ledger at each root: several blocks' worth, so that purging keeps up.
-const PURGE_MAX: usize = 4_096;
+pub const PURGE_ROWS: usize = 4_096;
 
 /// Numbers durable writes and replay attempts.
 #[derive(Default)]
@@ -43,6 +43,7 @@ pub(crate) enum WritePurpose {
 pub(crate) struct Storage {
     pub(crate) ledger: Ledger,
     pub(crate) retention: RetainedBlocks,
+    purge_rows: usize,
     has_logged_purge: bool,
     pub(crate) ids: Ids,
     pub(crate) shred_buffer: ShredBuffer,
@@ -55,10 +56,11 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
-    pub(crate) fn new(retention: RetainedBlocks, ledger: Ledger) -> Self {
+    pub(crate) fn new(retention: RetainedBlocks, purge_rows: usize, ledger: Ledger) -> Self {
         Self {
             ledger,
             retention,
+            purge_rows,
             has_logged_purge: false,
             ids: Ids::default(),
             shred_buffer: ShredBuffer::default(),
@@ -112,7 +114,7 @@ impl Storage {
             below = below.min(*first_unwritten);
         }
 
-        match counted.and_then(|()| self.ledger.purge(below, PURGE_MAX)) {
+        match counted.and_then(|()| self.ledger.purge(below, self.purge_rows)) {
             Ok(batch) if batch.is_empty() => {}
             Ok(batch) => {
                 self.log_purge(below);

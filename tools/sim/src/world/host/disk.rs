@@ -89,12 +89,15 @@ impl Disk {
 }
 
 /// The writes that store a block. Every 32nd block also merges the indexes, which a real node does in the background.
-pub(super) fn block_batch(ledger: &Ledger, block: &FrozenBlock) -> Batch {
+/// Shorter runs are merged as often as they fill.
+pub(super) fn block_batch(ledger: &Ledger, block: &FrozenBlock, run_blocks: Option<usize>) -> Batch {
     let mut batch = ledger.block_batch(block).expect("the in-memory store cannot fail");
-    if block.meta.block_height.is_multiple_of(32) {
-        batch
-            .writes
-            .extend(ledger.merge_indexes().expect("the in-memory store cannot fail").writes);
+    let run_blocks = run_blocks.unwrap_or(sundog_ledger::RUN_BLOCKS);
+    if block.meta.block_height.is_multiple_of(run_blocks.min(32) as u64) {
+        let merge = ledger
+            .merge_indexes(run_blocks)
+            .expect("the in-memory store cannot fail");
+        batch.writes.extend(merge.writes);
     }
     batch
 }

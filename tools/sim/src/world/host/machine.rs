@@ -69,6 +69,7 @@ impl Host {
                 slots: self.process.setup.ledger_slots.unwrap_or(usual.slots),
                 ..usual
             },
+            purge_rows: self.process.setup.purge_rows.unwrap_or(sundog_node::PURGE_ROWS),
             health_distance_slots: 32,
             timing: Timing {
                 shares_machine: !self.process.setup.separate_hosts,
@@ -158,7 +159,10 @@ impl Host {
         // A write has an id if the node wants to know when it is durable.
         let (batch, id, tower) = match effect {
             Effect::Write { batch, durable } => (batch, durable, None),
-            Effect::WriteTransactions(block) => (super::disk::block_batch(&self.ledger(), &block), None, None),
+            Effect::WriteTransactions(block) => {
+                let run_blocks = self.process.setup.run_blocks;
+                (super::disk::block_batch(&self.ledger(), &block, run_blocks), None, None)
+            }
             Effect::SaveTower { id, bytes } => (Batch::default(), Some(id), Some(bytes)),
             _ => unreachable!("the effect is not a write"),
         };

@@ -103,6 +103,7 @@ impl Start {
             },
             sync: self.sync.into(),
             retention: self.retention.into(),
+            purge_rows: sundog_node::PURGE_ROWS,
             // These have records of their own.
             timing: Default::default(),
             leads_without_vote: false,

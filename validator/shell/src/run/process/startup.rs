@@ -188,6 +188,7 @@ impl BootTemplate {
             },
             sync: sync_bounds(settings),
             retention: retention(settings),
+            purge_rows: sundog_node::PURGE_ROWS,
             health_distance_slots: settings.health_distance_slots(),
             timing: self.timing,
             leads_without_vote: !settings.wait_for_vote(),

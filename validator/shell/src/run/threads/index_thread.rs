@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
-use sundog_ledger::Ledger;
+use sundog_ledger::{Ledger, RUN_BLOCKS};
 use sundog_node::View;
 use sundog_storage::store::FjallStore;
 use sundog_types::store::Store as _;
@@ -41,7 +41,7 @@ pub(super) fn run(store: &Arc<FjallStore>, view: &ArcSwapOption<View>, wakeups: 
 fn merge(store: &Arc<FjallStore>) -> anyhow::Result<()> {
     let ledger = Ledger::new(Arc::<FjallStore>::clone(store));
     loop {
-        let batch = ledger.merge_indexes()?;
+        let batch = ledger.merge_indexes(RUN_BLOCKS)?;
         if batch.is_empty() {
             return Ok(());
         }

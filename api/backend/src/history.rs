@@ -8,18 +8,18 @@ use crate::{
 };
 use arc_swap::ArcSwapOption;
 use std::{
+    cell::Cell,
     ops::RangeInclusive,
     sync::{Arc, RwLock},
 };
-use sundog_ledger::{AddressRecord, Block, Depth, Ledger, Located, Overlay, RootedSignatures, Window};
+use sundog_ledger::{
+    AddressRecord, Block, Candidates, Depth, Ledger, LedgerError, Located, Overlay, RootedSignatures, Window,
+};
 use sundog_node::View;
 use sundog_rpc::chain::SignatureStatus;
 use sundog_rpc::{Commitment, History, rewards};
 use sundog_runtime::{STATUS_BLOCKS_MAX, Status};
-use sundog_storage::{
-    queued::Queued,
-    rooted::{Rooted, readable},
-};
+use sundog_storage::{queued::Queued, rooted::Rooted};
 use sundog_types::{Pubkey, Signature, Slot};
 
 /// The ledger, and the fork it is seen from.
@@ -63,119 +63,119 @@ impl LedgerHistory {
         Overlay::new(&self.ledger, self.queued.stalled_blocks())
     }
 
-    /// The slots from `first` on of the longest chain that includes every confirmed block.
-    pub(crate) fn winning_slots(&self, first: Slot, limit: usize) -> Vec<Slot> {
-        let Some(view) = self.view.load_full() else {
-            return Vec::new();
+    /// The ledger with the commitments that it has in this view.
+    pub(crate) fn at(&self, view: Arc<View>) -> ViewHistory<'_> {
+        ViewHistory { stored: self, view }
+    }
+
+    /// Where the newest rooted signatures say that a transaction may be. `None` while another reader updates them: the
+    /// first update takes a while, and other readers do not wait for it.
+    fn candidates(
+        &self,
+        finalized: Slot,
+        signature: &Signature,
+        depth: Depth,
+    ) -> Result<Option<Candidates>, LedgerError> {
+        match self.signatures.try_read() {
+            Ok(signatures) if signatures.finalized >= Some(finalized) => {
+                return Ok(Some(signatures.rooted.candidates(signature, depth)));
+            }
+            Ok(signatures) => drop(signatures),
+            Err(_) => return Ok(None),
+        }
+
+        let Ok(mut signatures) = self.signatures.write() else {
+            return Ok(None);
         };
-        self.slots_in(&view, first.get()..=u64::MAX, winning_level(&view), limit)
+        signatures.rooted.update(&self.ledger)?;
+        signatures.finalized = signatures.finalized.max(Some(finalized));
+        Ok(Some(signatures.rooted.candidates(signature, depth)))
+    }
+}
+
+/// The ledger as one view sees it.
+///
+/// The view is older than every read. So a block that it calls confirmed is the cluster's version, and is written or
+/// queued: it cannot be a duplicate block that the node dumps meanwhile.
+pub(crate) struct ViewHistory<'a> {
+    stored: &'a LedgerHistory,
+    pub(crate) view: Arc<View>,
+}
+
+impl ViewHistory<'_> {
+    /// The slots from `first` on of the longest chain that includes every confirmed block.
+    pub(crate) fn winning_slots(&self, first: Slot, limit: usize) -> Result<Vec<Slot>, LedgerError> {
+        self.slots(first.get()..=u64::MAX, winning_level(&self.view), limit)
     }
 
     /// Looks a transaction up in the banks' status caches, and then in the ledger if `search` or the
     /// `always_searches_history` policy is set.
-    pub(crate) fn signature_status(&self, view: &View, signature: &Signature, search: bool) -> Option<SignatureStatus> {
-        let (slot, status, commitment) = match cached_status(view, signature) {
-            Some(cached) => cached,
-            None if search || Policies::of(&view.processed).always_searches_history => {
-                let depth = if search { Depth::All } else { Depth::Recent };
-                let found = self.uncached_transaction(view, signature, depth)?;
-                let commitment = self.commitment_of_listed(view, found.slot)?;
-                (found.slot, found.record.meta.status, commitment)
-            }
-            None => return None,
+    pub(crate) fn signature_status(
+        &self,
+        signature: &Signature,
+        search: bool,
+    ) -> Result<Option<SignatureStatus>, LedgerError> {
+        let view = &*self.view;
+        let mut found = cached_status(view, signature);
+        if found.is_none() && (search || Policies::of(&view.processed).always_searches_history) {
+            let depth = if search { Depth::All } else { Depth::Recent };
+            found = self.uncached_transaction(signature, depth)?.and_then(|located| {
+                let commitment = self.commitment_of_found(located.slot)?;
+                Some((located.slot, located.record.meta.status, commitment))
+            });
+        }
+        let Some((slot, status, commitment)) = found else {
+            return Ok(None);
         };
 
         // Count on the processed fork, unless that has left the confirmed block which holds the transaction.
         let fork = fork_at(view, commitment.min(winning_level(view)));
         let confirmations = fork.iter().filter(|later| **later > slot).count() as u64;
-        Some(SignatureStatus {
+        Ok(Some(SignatureStatus {
             slot,
             status,
             commitment,
             confirmations,
-        })
+        }))
     }
 
     /// A transaction that no bank's status cache has. Those cover more than the blocks above the stored root, unless the
     /// cluster has long failed to root any.
-    fn uncached_transaction(&self, view: &View, signature: &Signature, depth: Depth) -> Option<Located> {
+    fn uncached_transaction(&self, signature: &Signature, depth: Depth) -> Result<Option<Located>, LedgerError> {
+        let view = &*self.view;
         let is_cached = view.fork.len().max(view.confirmed_fork.len()) <= STATUS_BLOCKS_MAX;
-        if is_cached
-            && self.update_signatures(view)
-            && let Ok(signatures) = self.signatures.read()
-        {
-            let on_fork = |slot| self.commitment_in(view, slot).is_some();
-            return readable(signatures.rooted.find(&self.ledger, signature, depth, &on_fork))?;
+        if is_cached && let Some(candidates) = self.stored.candidates(view.finalized.slot(), signature, depth)? {
+            return self.among(Commitment::Processed, |on_fork| {
+                candidates.find(&self.stored.ledger, on_fork)
+            });
         }
-        self.stored_transaction(view, signature)
-    }
-
-    /// Returns whether they are up to date. The first update takes a while, which other callers do not wait for.
-    fn update_signatures(&self, view: &View) -> bool {
-        let finalized = Some(view.finalized.slot());
-        match self.signatures.try_read() {
-            Ok(signatures) if signatures.finalized >= finalized => return true,
-            Ok(signatures) => drop(signatures),
-            Err(_) => return false,
-        }
-
-        let Ok(mut signatures) = self.signatures.write() else {
-            return false;
-        };
-        let is_updated = readable(signatures.rooted.update(&self.ledger)).is_some();
-        if is_updated {
-            signatures.finalized = signatures.finalized.max(finalized);
-        }
-        is_updated
-    }
-
-    /// Searches the ledger's whole index.
-    fn stored_transaction(&self, view: &View, signature: &Signature) -> Option<Located> {
-        let ledger = self.blocks();
-        let find =
-            |level| readable(ledger.transaction_on(signature, &|slot| self.commitment_in(view, slot) >= Some(level)))?;
 
         // Both forks may hold the transaction, and then the confirmed copy counts.
-        let confirmed = if view.builds_on_confirmed() {
-            None
-        } else {
-            find(Commitment::Confirmed)
-        };
-        confirmed.or_else(|| find(Commitment::Processed))
-    }
-
-    /// Like [`Self::commitment_in`] for a slot that is known to be on one of the view's forks, which spares a read.
-    fn commitment_of_listed(&self, view: &View, slot: Slot) -> Option<Commitment> {
-        if slot <= view.finalized.slot() {
-            return Some(Commitment::Finalized);
+        let ledger = self.stored.blocks();
+        let find = |level| self.among(level, |on_fork| ledger.transaction_on(signature, on_fork));
+        if !view.builds_on_confirmed()
+            && let Some(confirmed) = find(Commitment::Confirmed)?
+        {
+            return Ok(Some(confirmed));
         }
-        self.commitment_in(view, slot)
+        find(Commitment::Processed)
     }
 
-    fn commitment_in(&self, view: &View, slot: Slot) -> Option<Commitment> {
-        if slot <= view.finalized.slot() {
-            let unwritten = view.unwritten_roots.binary_search(&slot).is_ok();
-            return (unwritten || readable(self.ledger.is_rooted(slot))?).then_some(Commitment::Finalized);
-        }
-
-        let levels = [Commitment::Confirmed, Commitment::Processed];
-        levels
-            .into_iter()
-            .find(|level| fork_at(view, *level).binary_search(&slot).is_ok())
-    }
-
-    /// The rooted slots in a range, followed by the unrooted ones that lead to the bank of this commitment.
-    fn slots_in(&self, view: &View, range: RangeInclusive<u64>, level: Commitment, limit: usize) -> Vec<Slot> {
-        let range = Slot::new(*range.start())..=Slot::new(*range.end());
-        let finalized = view.finalized.slot();
-        self.rooted.extend(&self.ledger, finalized, &view.unwritten_roots);
-
-        let mut found = self
-            .rooted
-            .list(&self.ledger, *range.start()..=finalized.min(*range.end()), limit);
-        found.extend(fork_at(view, level).iter().filter(|slot| range.contains(slot)));
-        found.truncate(limit);
-        found
+    /// Runs a search among the slots with at least this commitment. It fails if the commitment of one cannot be read.
+    fn among<T>(
+        &self,
+        at_least: Commitment,
+        search: impl FnOnce(&dyn Fn(Slot) -> bool) -> Result<T, LedgerError>,
+    ) -> Result<T, LedgerError> {
+        let failure = Cell::new(None);
+        let found = search(&|slot| match self.commitment(slot) {
+            Ok(reached) => reached >= Some(at_least),
+            Err(error) => {
+                failure.set(Some(error));
+                false
+            }
+        });
+        failure.into_inner().map_or(found, Err)
     }
 }
 
@@ -193,62 +193,89 @@ fn cached_status(view: &View, signature: &Signature) -> Option<(Slot, Status, Co
     None
 }
 
-impl History for LedgerHistory {
-    fn commitment(&self, slot: Slot) -> Option<Commitment> {
-        self.commitment_in(&*self.view.load_full()?, slot)
+#[deny(clippy::missing_trait_methods)]
+impl History for ViewHistory<'_> {
+    fn finalized(&self) -> Slot {
+        self.view.finalized.slot()
     }
 
-    fn block(&self, slot: Slot) -> Option<Block> {
-        readable(self.blocks().block(slot))?
+    fn commitment(&self, slot: Slot) -> Result<Option<Commitment>, LedgerError> {
+        let is_left_behind = slot <= self.finalized()
+            && self.view.unwritten_roots.binary_search(&slot).is_err()
+            && !self.stored.ledger.is_rooted(slot)?;
+        Ok(self.commitment_of_found(slot).filter(|_| !is_left_behind))
     }
 
-    fn block_time(&self, slot: Slot) -> Option<i64> {
-        readable(self.blocks().slot_meta(slot))?
-            .filter(|meta| meta.executed())
-            .map(|meta| meta.block_time)
+    fn commitment_of_found(&self, slot: Slot) -> Option<Commitment> {
+        if slot <= self.finalized() {
+            return Some(Commitment::Finalized);
+        }
+        let levels = [Commitment::Confirmed, Commitment::Processed];
+        levels
+            .into_iter()
+            .find(|level| fork_at(&self.view, *level).binary_search(&slot).is_ok())
     }
 
-    fn reward_partitions(&self, slot: Slot) -> Option<u64> {
-        let leaders = Arc::clone(&self.view.load_full()?.leaders);
+    fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
+        self.stored.blocks().block(slot)
+    }
+
+    fn block_time(&self, slot: Slot) -> Result<Option<i64>, LedgerError> {
+        let meta = self.stored.blocks().slot_meta(slot)?;
+        Ok(meta.filter(|meta| meta.executed()).map(|meta| meta.block_time))
+    }
+
+    fn reward_partitions(&self, slot: Slot) -> Result<Option<u64>, LedgerError> {
+        let blocks = self.stored.blocks();
+        let leaders = &self.view.leaders;
+
         // Reading a block's writes is expensive, and only the first block of an epoch can have partitions.
-        if leaders.epoch(readable(self.blocks().slot_meta(slot))??.parent) == leaders.epoch(slot) {
-            return None;
+        let mut partitions = None;
+        if let Some(meta) = blocks.slot_meta(slot)?
+            && leaders.epoch(meta.parent) != leaders.epoch(slot)
+        {
+            partitions = rewards::partitions(&meta, &blocks.writes(slot)?.unwrap_or_default());
         }
-
-        let block = readable(self.blocks().whole_block(slot))??;
-        rewards::partitions(&block.meta, &block.details)
+        self.stored.ledger.ensure_available(slot)?;
+        Ok(partitions)
     }
 
-    fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {
-        let Some(view) = self.view.load_full() else {
-            return Vec::new();
-        };
-        self.slots_in(&view, range, at_least, limit)
+    /// The rooted slots in a range, followed by the unrooted ones that lead to the bank of this commitment.
+    fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Result<Vec<Slot>, LedgerError> {
+        let LedgerHistory { ledger, rooted, .. } = self.stored;
+        let [start, end] = [*range.start(), *range.end()].map(Slot::new);
+        rooted.extend(ledger, self.finalized(), &self.view.unwritten_roots)?;
+
+        // A reader that is slow enough sees even the view's unrooted slots cleaned up.
+        ledger.read_from(start, |first| {
+            let mut found = rooted.list(ledger, first..=self.finalized().min(end), limit)?;
+            let unrooted = fork_at(&self.view, at_least).iter();
+            found.extend(unrooted.filter(|slot| (first..=end).contains(slot)));
+            found.truncate(limit);
+            Ok(found)
+        })
     }
 
-    fn first_available(&self) -> Slot {
-        // A node that has just joined has a root, and no block yet.
-        let after_root = || readable(self.ledger.root()).flatten().map(Slot::next);
-        readable(self.ledger.lowest_slot())
-            .flatten()
-            .or_else(after_root)
-            .unwrap_or_default()
+    fn first_available(&self) -> Result<Slot, LedgerError> {
+        self.stored.ledger.first_available()
     }
 
-    fn transaction(&self, signature: &Signature) -> Option<Located> {
-        let view = self.view.load_full()?;
-        match cached_status(&view, signature) {
-            Some((slot, ..)) => readable(self.blocks().transaction_in(slot, signature))?,
-            None => self.uncached_transaction(&view, signature, Depth::All),
+    fn transaction(&self, signature: &Signature) -> Result<Option<Located>, LedgerError> {
+        match cached_status(&self.view, signature) {
+            Some((slot, ..)) => self.stored.blocks().transaction_in(slot, signature),
+            None => self.uncached_transaction(signature, Depth::All),
         }
     }
 
-    fn signatures_of(&self, address: &Pubkey, window: &Window, at_least: Commitment) -> Vec<AddressRecord> {
-        let Some(view) = self.view.load_full() else {
-            return Vec::new();
-        };
-        let wanted = |slot: Slot| self.commitment_in(&view, slot) >= Some(at_least);
-        readable(self.blocks().history(address, window, &wanted)).unwrap_or_default()
+    fn signatures_of(
+        &self,
+        address: &Pubkey,
+        window: &Window,
+        at_least: Commitment,
+    ) -> Result<Vec<AddressRecord>, LedgerError> {
+        self.among(at_least, |on_fork| {
+            self.stored.blocks().history(address, window, on_fork)
+        })
     }
 }
 
@@ -317,28 +344,36 @@ mod tests {
         // The simulated disk needs a moment for the newest block.
         world.run_until(Duration::from_millis(200), |_| false);
 
-        let history = history(&world, &split);
+        let stored = history(&world, &split);
+        let history = stored.at(Arc::clone(&split));
         let first = split.finalized.slot().next();
-        let listed = history.slots(first.get()..=u64::MAX, Commitment::Confirmed, 1_000);
+        let listed = history
+            .slots(first.get()..=u64::MAX, Commitment::Confirmed, 1_000)
+            .unwrap();
         assert_eq!(listed, Vec::from_iter(ancestors));
-        assert_eq!(history.winning_slots(first, 1_000), listed);
+        assert_eq!(history.winning_slots(first, 1_000).unwrap(), listed);
         assert!(
             listed
                 .iter()
-                .all(|slot| history.commitment(*slot) == Some(Commitment::Confirmed))
+                .all(|slot| history.commitment(*slot).unwrap() == Some(Commitment::Confirmed))
         );
-        assert_eq!(history.commitment(split.processed.slot()), Some(Commitment::Processed));
+        assert_eq!(
+            history.commitment(split.processed.slot()).unwrap(),
+            Some(Commitment::Processed)
+        );
 
         let (landed, _) = split.confirmed.signature_status(&signature).expect("it is confirmed");
         assert_eq!(
-            history.transaction(&signature).map(|found| found.slot.get()),
+            history.transaction(&signature).unwrap().map(|found| found.slot.get()),
             Some(landed)
         );
         let window = Window {
             limit: 9,
             ..Window::default()
         };
-        let records = history.signatures_of(&recipient, &window, Commitment::Confirmed);
+        let records = history
+            .signatures_of(&recipient, &window, Commitment::Confirmed)
+            .unwrap();
         assert_eq!(Vec::from_iter(records.iter().map(|record| record.slot.get())), [landed]);
     }
 
@@ -354,7 +389,8 @@ mod tests {
             world.kill(NODE);
             world.start(NODE);
             assert!(world.run_until(TIMEOUT, |world| view(world).health() == Health::Ok));
-            assert!(history(&world, view(&world)).commitment(confirmed) >= Some(Commitment::Confirmed));
+            let history = history(&world, view(&world));
+            assert!(history.at(Arc::clone(view(&world))).commitment(confirmed).unwrap() >= Some(Commitment::Confirmed));
         }
     }
 }

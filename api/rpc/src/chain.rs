@@ -23,7 +23,7 @@ use sundog_types::{
     stakes::EpochStakes,
 };
 
-pub use crate::history::History;
+pub use crate::history::{History, HistoryReader};
 pub use crate::submission::{AirdropRefusal, Submission, SubmitRefusal};
 use sundog_cheats::Timeline;
 use sundog_types::health::{Health, Readiness};
@@ -128,8 +128,8 @@ pub trait Chain: Send + Sync {
     fn builds_on_confirmed(&self) -> bool {
         self.bank(Commitment::Processed).ledger_slot() >= self.bank(Commitment::Confirmed).ledger_slot()
     }
-    /// The stored blocks.
-    fn history(&self) -> &dyn History;
+    /// The stored blocks, as they are now. One response uses one reader.
+    fn history(&self) -> HistoryReader<'_>;
     /// What proofs are made from, if the node makes any.
     fn evidence(&self) -> Option<&dyn sundog_light::prove::Evidence> {
         None
@@ -192,15 +192,18 @@ pub trait Chain: Send + Sync {
     /// `search_history`.
     fn signature_status(&self, signature: &Signature, search_history: bool) -> Option<SignatureStatus>;
     /// The outcomes of several transactions at one moment, with the slot that the bank of `commitment` had then.
+    ///
+    /// # Errors
+    /// If the ledger cannot be read.
     fn signature_statuses(
         &self,
         signatures: &[Signature],
         search_history: bool,
         commitment: Commitment,
-    ) -> (Slot, Vec<Option<SignatureStatus>>) {
+    ) -> Result<(Slot, Vec<Option<SignatureStatus>>), RpcError> {
         let slot = self.bank(commitment).slot();
         let status = |signature| self.signature_status(signature, search_history);
-        (slot, signatures.iter().map(status).collect())
+        Ok((slot, signatures.iter().map(status).collect()))
     }
     /// The newest samples first, at most `limit`.
     fn performance_samples(&self, limit: usize) -> Vec<PerformanceSample>;
@@ -209,7 +212,7 @@ pub trait Chain: Send + Sync {
     fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)>;
     /// What transactions paid in each of the same blocks.
     fn block_prices(&self) -> Vec<(Slot, Arc<crate::BlockPrices>)> {
-        crate::Prices::default().blocks(self.history(), self.bank(Commitment::Confirmed).slot())
+        crate::Prices::default().blocks(&self.history(), self.bank(Commitment::Confirmed).slot())
     }
     /// The highest slots of which the node has passed on or stored shreds.
     fn heights(&self) -> Heights;

@@ -99,6 +99,12 @@ impl RpcError {
         Self::new(INTERNAL_ERROR, message)
     }
 
+    /// There is no block in a slot yet.
+    #[must_use]
+    pub(crate) fn block_not_available(slot: u64) -> Self {
+        Self::new(BLOCK_NOT_AVAILABLE, format!("Block not available for slot {slot}"))
+    }
+
     /// There is no such method.
     #[must_use]
     pub(crate) fn method_not_found() -> Self {

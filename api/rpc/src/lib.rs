@@ -57,7 +57,7 @@ pub mod subscriptions;
 mod text;
 
 pub use budget::{Budget, Purse};
-pub use chain::{BankView, Chain, History};
+pub use chain::{BankView, Chain, History, HistoryReader};
 pub use commitment::Commitment;
 pub use error::{Expired, RpcError};
 pub use methods::cheats::export::{Export, SNAPSHOT_PATH};

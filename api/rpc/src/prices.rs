@@ -1,6 +1,6 @@
 //! What transactions paid for priority in recent blocks (protocol/rpc.md#prices).
 
-use crate::{commitment::Commitment, history::History};
+use crate::{commitment::Commitment, history::HistoryReader};
 use solana_message::{VersionedMessage, v0::LoadedAddresses};
 use solana_sdk_ids::{compute_budget, ed25519_program, secp256k1_program, secp256r1_program};
 use std::{
@@ -38,7 +38,7 @@ impl Prices {
     /// The lowest price at which a transaction that writes to these accounts could land, for each of the last blocks up
     /// to the confirmed one, oldest first.
     #[must_use]
-    pub fn recent(&self, history: &dyn History, confirmed: Slot, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
+    pub fn recent(&self, history: &HistoryReader<'_>, confirmed: Slot, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
         self.blocks(history, confirmed)
             .into_iter()
             .map(|(slot, block)| (slot, block.to_write(accounts, 0)))
@@ -47,9 +47,10 @@ impl Prices {
 
     /// The last blocks up to the confirmed one, oldest first.
     #[must_use]
-    pub fn blocks(&self, history: &dyn History, confirmed: Slot) -> Vec<(Slot, Arc<BlockPrices>)> {
+    pub fn blocks(&self, history: &HistoryReader<'_>, confirmed: Slot) -> Vec<(Slot, Arc<BlockPrices>)> {
         let first = confirmed.get().saturating_sub(SLOTS_MAX);
-        let mut slots = history.slots(first..=confirmed.get(), Commitment::Confirmed, SLOTS_MAX as usize + 1);
+        let slots = history.slots(first..=confirmed.get(), Commitment::Confirmed, SLOTS_MAX as usize + 1);
+        let mut slots = slots.unwrap_or_default();
         slots.drain(..slots.len().saturating_sub(BLOCKS_MAX));
         slots
             .into_iter()
@@ -57,12 +58,12 @@ impl Prices {
             .collect()
     }
 
-    fn of_block(&self, history: &dyn History, slot: Slot) -> Option<Arc<BlockPrices>> {
+    fn of_block(&self, history: &HistoryReader<'_>, slot: Slot) -> Option<Arc<BlockPrices>> {
         let blocks = || lock(&self.blocks);
         if let Some(known) = blocks().get(&slot) {
             return Some(Arc::clone(known));
         }
-        let prices = Arc::new(BlockPrices::of(&history.block(slot)?.transactions));
+        let prices = Arc::new(BlockPrices::of(&history.stored_block(slot).ok()??.transactions));
         blocks().insert(slot, Arc::clone(&prices));
         Some(prices)
     }

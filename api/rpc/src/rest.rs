@@ -67,7 +67,7 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
         "/api/v1/bundles/tip_floor" => match tip_floor(chain) {
             Ok(Some(floor)) => floor.to_string(),
             Ok(None) => return refusal(404, "this node accepts no bundles"),
-            Err(expired) => return refusal(503, &expired.to_string()),
+            Err(error) => return refusal(503, &error.message),
         },
         "/api/v1/bundles/tip_stream" => return refusal(404, "tips are not streamed; poll /api/v1/bundles/tip_floor"),
         path if path.starts_with("/api") => {
@@ -130,7 +130,7 @@ fn node_info(chain: &dyn Chain) -> Value {
 
 fn latest_block(chain: &dyn Chain) -> Option<Value> {
     let slot = chain.bank(Commitment::Confirmed).slot();
-    let block = chain.history().block(slot)?;
+    let block = chain.history().stored_block(slot).ok()??;
     Some(json!({
         "slot": slot.get(),
         "parentSlot": block.meta.parent.get(),

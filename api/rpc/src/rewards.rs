@@ -6,7 +6,7 @@ use solana_account::ReadableAccount as _;
 use solana_sdk_ids::sysvar::epoch_rewards;
 use std::sync::Arc;
 use sundog_ledger::SlotMeta;
-use sundog_types::{Pubkey, Slot, block::BlockDetails, executed::Reward};
+use sundog_types::{Pubkey, Slot, block::AccountWrite, executed::Reward};
 
 /// The feature gate `commission_rate_in_basis_points`.
 const BASIS_POINTS_GATE: Pubkey = Pubkey::from_str_const("Eg7tXEwMZzS98xaZ1YHUbdRHsaYZiCsSaR6sKgxreoaj");
@@ -55,8 +55,8 @@ impl CommissionUnit {
 
 /// The number of blocks that will pay stake rewards, if this block is the first of its epoch.
 #[must_use]
-pub fn partitions(meta: &SlotMeta, details: &BlockDetails) -> Option<u64> {
-    let sysvar = details.writes.iter().find(|write| write.address == epoch_rewards::ID)?;
+pub fn partitions(meta: &SlotMeta, writes: &[AccountWrite]) -> Option<u64> {
+    let sysvar = writes.iter().find(|write| write.address == epoch_rewards::ID)?;
     let (first_height, partitions): (u64, u64) = bincode::deserialize(sysvar.account.data()).ok()?;
     // The blocks that pay a partition write the sysvar too.
     (first_height == meta.block_height + 1).then_some(partitions)

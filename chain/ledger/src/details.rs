@@ -34,7 +34,7 @@ const NO_WRITER: u32 = u32::MAX;
 /// Stands for the length of a write's stored bytes where the hash of [`large_data`] follows instead.
 const BY_HASH: u32 = u32::MAX;
 
-/// How much a block has. By this, a reader knows one that is being removed.
+/// How much a block has. By this, a reader knows one that is stored only in part.
 #[derive(Serialize, Deserialize)]
 struct Size {
     entries: usize,
@@ -209,8 +209,15 @@ impl Ledger {
         Ok(())
     }
 
-    /// The accounts that a block wrote. `None` if the data of one have been purged.
-    fn writes(&self, slot: Slot) -> Result<Option<Vec<AccountWrite>>, LedgerError> {
+    /// The accounts that a block wrote. `None` if it is cleaned up, or if the data of one have been removed.
+    ///
+    /// # Errors
+    /// If the store fails or something does not decode.
+    pub fn writes(&self, slot: Slot) -> Result<Option<Vec<AccountWrite>>, LedgerError> {
+        self.read_slot(slot, || self.stored_writes(slot))
+    }
+
+    fn stored_writes(&self, slot: Slot) -> Result<Option<Vec<AccountWrite>>, LedgerError> {
         let row = self.store.get(Space::Transactions, &Detail::Writes.key(slot))?;
         let stored = decode_writes(&row.unwrap_or_default()).or(Err(LedgerError::Corrupt { what: "an account" }))?;
 
@@ -236,6 +243,10 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the value does not decode.
     pub fn header(&self, slot: Slot) -> Result<Option<Header>, LedgerError> {
+        self.read_slot(slot, || self.stored_header(slot))
+    }
+
+    fn stored_header(&self, slot: Slot) -> Result<Option<Header>, LedgerError> {
         self.store
             .get(Space::Transactions, &Detail::Header.key(slot))?
             .map(|row| decode(&row, "a header"))
@@ -262,7 +273,7 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a shred does not decode.
     pub fn batches(&self, slot: Slot) -> Result<Vec<Bytes>, LedgerError> {
-        Ok(BlockData::read(self, slot)?.batches())
+        self.read_slot(slot, || Ok(BlockData::read(self, slot)?.batches()))
     }
 
     /// The entries in those batches.
@@ -282,33 +293,62 @@ impl Ledger {
     /// # Errors
     /// If the store fails or something does not decode.
     pub fn whole_block(&self, slot: Slot) -> Result<Option<(Block, BlockDetails)>, LedgerError> {
-        let Some(block) = self.block(slot)? else {
-            return Ok(None);
-        };
-        let Some(writes) = self.writes(slot)? else {
-            return Ok(None);
-        };
-        let (header, size) = (self.header(slot)?, self.size(slot)?);
-        // Read last, because shreds are removed first.
-        let entries: Vec<EntryOutline> = self.entries(slot)?.iter().map(EntryOutline::from).collect();
-        let is_whole = match size {
-            Some(size) => (size.entries, size.transactions) == (entries.len(), block.transactions.len()),
-            // The first block of a chain has no shreds.
-            None if block.meta.previous_blockhash == Default::default() => true,
-            None => {
-                entries.last().is_some_and(|last| last.hash == block.meta.blockhash)
-                    && entries.iter().map(|entry| entry.transactions).sum::<usize>() == block.transactions.len()
-            }
-        };
-        Ok(is_whole.then_some((
-            block,
-            BlockDetails {
-                header,
-                entries,
+        self.read_slot(slot, || {
+            let Some(block) = self.unchecked_block(slot)? else {
+                return Ok(None);
+            };
+            let Some(writes) = self.stored_writes(slot)? else {
+                return Ok(None);
+            };
+            let details = BlockDetails {
+                header: self.stored_header(slot)?,
+                entries: self.outlines(slot)?,
                 writes,
                 before: Vec::new(),
-            },
-        )))
+            };
+
+            let has_entries = self
+                .size(slot)?
+                .is_none_or(|size| size.entries == details.entries.len());
+            let is_whole = has_entries && self.has_whole_results(&block)?;
+            Ok(is_whole.then_some((block, details)))
+        })
+    }
+
+    /// Whether a block that has just been read has all of its results, and none of another block.
+    ///
+    /// A node stores the metadata before the results, and can dump a duplicate block between two reads. A kill can
+    /// also leave a block half removed above the root.
+    pub(crate) fn has_whole_results(&self, block: &Block) -> Result<bool, LedgerError> {
+        let Block {
+            slot,
+            meta,
+            transactions,
+        } = block;
+
+        // The header and the size are written together with the results.
+        if self
+            .stored_header(*slot)?
+            .is_some_and(|header| header.blockhash != meta.blockhash)
+        {
+            return Ok(false);
+        }
+        if let Some(size) = self.size(*slot)? {
+            return Ok(size.transactions == transactions.len());
+        }
+
+        // The first block of a chain has no shreds.
+        if meta.previous_blockhash == Default::default() {
+            return Ok(true);
+        }
+        // Early releases stored no size, so the shreds have to tell.
+        let entries = self.outlines(*slot)?;
+        let recorded: usize = entries.iter().map(|entry| entry.transactions).sum();
+        Ok(entries.last().is_some_and(|last| last.hash == meta.blockhash) && recorded == transactions.len())
+    }
+
+    fn outlines(&self, slot: Slot) -> Result<Vec<EntryOutline>, LedgerError> {
+        Ok(self.entries(slot)?.iter().map(EntryOutline::from).collect())
     }
 }
 

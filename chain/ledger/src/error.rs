@@ -1,6 +1,6 @@
 //! Errors of reading the ledger.
 
-use sundog_types::{Hash, store::StoreError};
+use sundog_types::{Hash, Slot, store::StoreError};
 
 /// Why the ledger cannot answer.
 #[derive(Debug, thiserror::Error)]
@@ -8,6 +8,12 @@ pub enum LedgerError {
     /// The storage below failed.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// A purge has overtaken the read.
+    #[error("slot {slot} was cleaned up while it was being read; try again, or ask for later slots")]
+    CleanedUp {
+        /// The lowest slot that the read needed.
+        slot: Slot,
+    },
     /// Stored bytes do not decode.
     #[error(
         "the ledger contains {what} that cannot be decoded; move it aside with `sundog ledger renew`, and restart the \

@@ -52,6 +52,12 @@ impl FrozenBlock {
         }
     }
 
+    /// Whether [`Self::with`] has left out all of its transactions.
+    #[must_use]
+    pub fn lacks_transactions(&self) -> bool {
+        self.entries > 0 && self.transactions.is_empty()
+    }
+
     /// The same block with other transactions, and without the details, which subscriptions do not read.
     #[must_use]
     pub fn with(&self, transactions: Vec<ExecutedTransaction>) -> Arc<Self> {

@@ -171,7 +171,28 @@ impl Ledger {
         window: &Window,
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Vec<AddressRecord>, LedgerError> {
+        if window.order == Order::OldestFirst {
+            let (start, _) = window.after.unwrap_or_default();
+            return self.read_from(start, |first| self.history_from(first, address, window, on_fork));
+        }
+
+        // Here a purge takes lines only from the end, so those that remain need not be read again.
+        let mut found = self.history_from(self.available_from()?, address, window, on_fork)?;
+        let available_from = self.available_from()?;
+        found.retain(|record| record.slot >= available_from);
+        Ok(found)
+    }
+
+    /// The part of a history in the slots from `first` on.
+    fn history_from(
+        &self,
+        first: Slot,
+        address: &Pubkey,
+        window: &Window,
+        on_fork: &dyn Fn(Slot) -> bool,
+    ) -> Result<Vec<AddressRecord>, LedgerError> {
         let window = Window {
+            after: window.after.max(first.previous().map(|slot| (slot, u32::MAX))),
             limit: window.limit.min(HISTORY_LIMIT),
             ..*window
         };

@@ -17,6 +17,7 @@ pub(crate) const LED: &[u8] = b"ledger/led";
 pub(crate) const RESTARTS: &[u8] = b"ledger/restarts";
 pub(crate) const GENESIS: &[u8] = b"ledger/genesis";
 pub(crate) const FORMAT_NAME: &[u8] = b"ledger/format";
+pub(crate) const AVAILABLE: &[u8] = b"ledger/available";
 pub(crate) const PURGED: &[u8] = b"ledger/purged";
 pub(crate) const MERGED: &[u8] = b"ledger/merged";
 

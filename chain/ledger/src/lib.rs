@@ -35,7 +35,7 @@
 //! | `Transactions` | slot, 255, `s` | how much the block has of everything |
 //! | `Transactions` | slot, 255, `w` | the accounts that it wrote, without the zeros at their ends, or with the hash of large data |
 //! | `Signatures`, `Addresses` | 255 eight times, bucket, slot | one bucket of the run that starts at this slot |
-//! | `Singles` | a name | root, last led slot, genesis hash, format, purge and merge progress, coordinated restarts |
+//! | `Singles` | a name | root, last led slot, genesis hash, format, first available slot, purge and merge progress, restarts |
 //!
 //! [`put_transactions`] stores a block that needs no shreds, as format 4 did for every block:
 //!
@@ -51,11 +51,14 @@
 //! # Invariants
 //! - Bytes that do not decode are a named error, never a panic and never "not found".
 //! - A directory belongs to one genesis for good ([`Ledger::claim`]).
+//! - A block reads as whole or as absent, never in part. Below [`Ledger::available_from`] it is absent, and only rows
+//!   below that mark are purged.
 //! - Every read and every purge has a limit.
 //!
 //! # What this crate does not know
 //! Files, which database stores the keys, whether a block is valid, what a fork is.
 
+mod available;
 mod block;
 mod block_data;
 mod details;
@@ -63,6 +66,7 @@ mod error;
 mod frozen;
 mod history;
 mod index;
+mod interrupted;
 mod keys;
 mod large_data;
 mod memory;
@@ -82,9 +86,11 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 mod transactions;
+mod unmarked_purge;
 mod versions;
 mod write;
 
+pub use available::put_available_from;
 pub(crate) use block::TRANSACTIONS_PER_BLOCK_MAX;
 pub use block::{Block, Located};
 pub use details::{put_block, put_header};
@@ -93,8 +99,9 @@ pub use frozen::FrozenBlock;
 pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Order, Page, Window};
 pub use index::{
     merge::RUN_BLOCKS,
-    rooted_signatures::{Depth, RootedSignatures},
+    rooted_signatures::{Candidates, Depth, RootedSignatures},
 };
+pub use interrupted::InterruptedStore;
 pub use keys::Place;
 pub use memory::{MemoryStore, PENDING_MAX};
 pub use meta::SlotMeta;

@@ -3,7 +3,9 @@
 
 use crate::{AddressRecord, Block, FrozenBlock, HISTORY_LIMIT, Ledger, LedgerError, Located, SlotMeta, Window};
 use std::{collections::BTreeMap, sync::Arc};
-use sundog_types::{Pubkey, Signature, Slot, compact::CompactCollect, executed::ExecutedTransaction};
+use sundog_types::{
+    Pubkey, Signature, Slot, block::AccountWrite, compact::CompactCollect, executed::ExecutedTransaction,
+};
 
 /// A ledger with unwritten blocks on top. Each read is that of [`Ledger`] with the same name.
 pub struct Overlay<'a> {
@@ -45,6 +47,17 @@ impl<'a> Overlay<'a> {
             meta: block.meta.clone(),
             transactions: block.transactions.clone(),
         }))
+    }
+
+    /// The accounts that a block wrote.
+    ///
+    /// # Errors
+    /// If the ledger cannot be read.
+    pub fn writes(&self, slot: Slot) -> Result<Option<Vec<AccountWrite>>, LedgerError> {
+        match self.unwritten.get(&slot) {
+            Some(block) => Ok(Some(block.details.writes.clone())),
+            None => self.ledger.writes(slot),
+        }
     }
 
     /// A block with its entries and account writes too.

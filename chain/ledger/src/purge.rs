@@ -12,16 +12,17 @@ use sundog_types::{
 };
 
 impl Ledger {
-    /// The changes that remove everything stored for slots below `below`, at most `limit` rows at a time. Empty when
-    /// nothing is left to remove. Commit the batch before the next call.
+    /// The changes that remove everything stored for slots below [`Self::available_from`], at most `limit` rows at a
+    /// time. Empty when nothing is left to remove. Commit the batch before the next call.
     ///
     /// The progress is stored, so that the next call does not scan what was already removed. Rows that do not decode
     /// are removed as well.
     ///
     /// # Errors
     /// If the store fails.
-    pub fn purge(&self, below: Slot, limit: usize) -> Result<Batch, LedgerError> {
+    pub fn purge(&self, limit: usize) -> Result<Batch, LedgerError> {
         let mut batch = Batch::default();
+        let below = self.available_from()?;
         let from = self.purged_below();
         if from >= below {
             return Ok(batch);
@@ -31,7 +32,7 @@ impl Ledger {
             room: limit,
             batch: &mut batch,
         };
-        // Shreds go first, since they are the bulk; the metadata that says what is stored goes last.
+        // Shreds go first, since they are the bulk.
         sweep.blocks(&keys::slot(from), &keys::slot(below))?;
         sweep.runs(below)?;
         use Family::{AddressTable, Alternate, Duplicate, Meta, Outline, Rooted, Settled, SignatureTable, Timeline};

@@ -2,6 +2,7 @@
 
 use crate::{
     LedgerError, SlotMeta,
+    available::put_available_from,
     error::decode,
     keys::{self, Family},
     packed, packed_set,
@@ -43,6 +44,7 @@ impl Ledger {
             let mut batch = Batch::default();
             batch.put(Space::Singles, keys::GENESIS, Bytes::copy_from_slice(genesis.as_ref()));
             batch.put(Space::Singles, keys::FORMAT_NAME, keys::FORMAT.to_be_bytes().to_vec());
+            put_available_from(&mut batch, Slot::ZERO);
             return Ok(self.store.commit(&batch, true)?);
         };
         let stored = <[u8; 32]>::try_from(&stored[..]).map_err(|_| LedgerError::Corrupt { what: "a genesis hash" })?;
@@ -54,15 +56,18 @@ impl Ledger {
             });
         }
         match self.number(keys::FORMAT_NAME, "its format")?.unwrap_or(0) {
-            keys::FORMAT => Ok(()),
-            3 => self.leave_format_3(),
+            keys::FORMAT => {}
+            3 => self.leave_format_3()?,
             // Their rows are read as they are, but earlier versions must not open the ledger again.
-            4 | 5 => self.mark_format(Batch::default()),
-            stored => Err(LedgerError::OtherFormat {
-                stored,
-                wanted: keys::FORMAT,
-            }),
+            4 | 5 => self.mark_format(Batch::default())?,
+            stored => {
+                return Err(LedgerError::OtherFormat {
+                    stored,
+                    wanted: keys::FORMAT,
+                });
+            }
         }
+        self.mark_earlier_purges()
     }
 
     /// Rooted blocks stay as they are. Those above the root are executed and stored again after every start, so their
@@ -106,7 +111,7 @@ impl Ledger {
         Ok(self.number(keys::LED, "a last led slot")?.map(Slot::new))
     }
 
-    /// Whether a slot is rooted.
+    /// Whether a slot is rooted. For a slot that is cleaned up, `false` means nothing.
     ///
     /// # Errors
     /// If the store fails.
@@ -119,19 +124,26 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a key does not decode.
     pub fn rooted_slots(&self, first: Slot, last: Slot, limit: usize) -> Result<Vec<Slot>, LedgerError> {
+        self.read_from(first, |first| self.stored_roots(first, last, limit))
+    }
+
+    /// The same, whether or not they are cleaned up.
+    pub(crate) fn stored_roots(&self, first: Slot, last: Slot, limit: usize) -> Result<Vec<Slot>, LedgerError> {
         let (from, to) = (Family::Rooted.key(first), Family::Rooted.key(last.saturating_add(1)));
         let rows = self.store.range(Space::Slots, &from, &to, limit)?;
         rows.iter().map(|(key, _)| keys::slot_at_end(key, 9)).collect()
     }
 
-    /// The lowest slot that has metadata.
+    /// The lowest available slot that has metadata, on any fork.
     ///
     /// # Errors
     /// If the store fails or a key does not decode.
     pub fn lowest_slot(&self) -> Result<Option<Slot>, LedgerError> {
-        let (from, to) = (Family::Meta.key(Slot::ZERO), Family::Meta.key(Slot::new(u64::MAX)));
-        let rows = self.store.range(Space::Slots, &from, &to, 1)?;
-        rows.first().map(|(key, _)| keys::slot_at_end(key, 9)).transpose()
+        self.read_from(Slot::ZERO, |first| {
+            let (from, to) = (Family::Meta.key(first), Family::Meta.key(Slot::new(u64::MAX)));
+            let rows = self.store.range(Space::Slots, &from, &to, 1)?;
+            rows.first().map(|(key, _)| keys::slot_at_end(key, 9)).transpose()
+        })
     }
 
     /// At most `limit` slots from `first` to `last`, both inclusive, with their metadata, in ascending order.
@@ -139,13 +151,15 @@ impl Ledger {
     /// # Errors
     /// If the store fails or something does not decode.
     pub fn slots(&self, first: Slot, last: Slot, limit: usize) -> Result<Vec<(Slot, SlotMeta)>, LedgerError> {
-        let (from, to) = (Family::Meta.key(first), Family::Meta.key(last.saturating_add(1)));
-        let rows = self.store.range(Space::Slots, &from, &to, limit)?;
-        let read = |(key, value): &(Bytes, Bytes)| {
-            let slot = keys::slot_at_end(key, 9)?;
-            Ok((slot, self.with_root_mark(slot, value)?))
-        };
-        rows.iter().map(read).collect()
+        self.read_from(first, |first| {
+            let (from, to) = (Family::Meta.key(first), Family::Meta.key(last.saturating_add(1)));
+            let rows = self.store.range(Space::Slots, &from, &to, limit)?;
+            let read = |(key, value): &(Bytes, Bytes)| {
+                let slot = keys::slot_at_end(key, 9)?;
+                Ok((slot, self.with_root_mark(slot, value)?))
+            };
+            rows.iter().map(read).collect()
+        })
     }
 
     /// The metadata of a slot.
@@ -153,6 +167,10 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the value does not decode.
     pub fn slot_meta(&self, slot: Slot) -> Result<Option<SlotMeta>, LedgerError> {
+        self.read_slot(slot, || self.stored_meta(slot))
+    }
+
+    pub(crate) fn stored_meta(&self, slot: Slot) -> Result<Option<SlotMeta>, LedgerError> {
         let value = self.store.get(Space::Slots, &Family::Meta.key(slot))?;
         value.map(|value| self.with_root_mark(slot, &value)).transpose()
     }
@@ -177,7 +195,9 @@ impl Ledger {
     /// # Errors
     /// If the store fails.
     pub fn timeline(&self, slot: Slot) -> Result<Option<Bytes>, LedgerError> {
-        Ok(self.store.get(Space::Slots, &Family::Timeline.key(slot))?)
+        self.read_slot(slot, || {
+            Ok(self.store.get(Space::Slots, &Family::Timeline.key(slot))?)
+        })
     }
 
     /// The proof that the leader of a slot signed two versions of it, if one was found.
@@ -227,9 +247,8 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the shred does not decode.
     pub fn data_shred(&self, slot: Slot, index: ShredIndex) -> Result<Option<Bytes>, LedgerError> {
-        self.data_shred_from(slot, index, |set, place| {
-            Ok(packed_set::unpack(&set)?.swap_remove(place))
-        })
+        let take = |set: Bytes, place: usize| Ok(packed_set::unpack(&set)?.swap_remove(place));
+        self.read_slot(slot, || self.data_shred_from(slot, index, take))
     }
 
     /// Like [`Self::data_shred`]. `take` gets one shred out of a whole FEC set.
@@ -284,7 +303,7 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a shred does not decode.
     pub fn data_shreds(&self, slot: Slot) -> Result<Vec<Bytes>, LedgerError> {
-        self.data_shreds_with(slot, packed_set::unpack)
+        self.read_slot(slot, || self.data_shreds_with(slot, packed_set::unpack))
     }
 
     pub(crate) fn data_shreds_with(

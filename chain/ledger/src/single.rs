@@ -44,7 +44,7 @@ impl SingleShreds {
     /// # Errors
     /// If the store fails or the shred does not decode.
     pub fn get(&self, slot: Slot, index: ShredIndex) -> Result<Option<Bytes>, LedgerError> {
-        self.ledger.data_shred_from(slot, index, |set, place| {
+        let take = |set: Bytes, place: usize| {
             let mut last = lock(&self.last);
             // The slot may have got another version of its block in the meantime, so the place alone proves nothing.
             if let Some(known) = last.iter().find(|known| known.stored == set) {
@@ -56,7 +56,9 @@ impl SingleShreds {
                 stored: set,
             });
             Ok(last[0].shreds[place].clone())
-        })
+        };
+        self.ledger
+            .read_slot(slot, || self.ledger.data_shred_from(slot, index, take))
     }
 
     /// What [`Ledger::highest_data_shred`] returns.

@@ -27,7 +27,7 @@ impl Ledger {
     /// marked as such in the store yet.
     ///
     /// # Errors
-    /// If the store fails or a key does not decode.
+    /// If the store fails, a key does not decode, or `first` is cleaned up: its blocks must not pass for skipped slots.
     pub fn rooted_blocks(
         &self,
         first: Slot,
@@ -44,7 +44,7 @@ impl Ledger {
         };
         let limit = usize::try_from(slots).unwrap_or(usize::MAX);
         let last = first.saturating_add(span);
-        let mut rooted = self.rooted_slots(first, last, limit)?;
+        let mut rooted = self.stored_roots(first, last, limit)?;
         rooted.extend(unmarked.iter().filter(|slot| (first..=last).contains(slot)));
         rooted.compact_sort();
         rooted.dedup();
@@ -60,6 +60,7 @@ impl Ledger {
                 stretch.blocks.push(RootedBlock { slot, shreds });
             }
         }
+        self.ensure_available(first)?;
         Ok(stretch)
     }
 }

@@ -41,6 +41,9 @@ impl Ledger {
         for place in (Standalone { store: &*self.store }).places(signature)? {
             check(place)?;
         }
+
+        let available_from = self.available_from()?;
+        found.retain(|located| located.slot >= available_from);
         found.compact_sort_by_key(|located| std::cmp::Reverse((located.slot, located.index)));
         Ok(found)
     }
@@ -110,7 +113,7 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the value does not decode.
     pub fn transaction_at(&self, slot: Slot, index: u32) -> Result<Option<ExecutedTransaction>, LedgerError> {
-        TransactionReader::new(self).get((slot, index))
+        self.read_slot(slot, || TransactionReader::new(self).get((slot, index)))
     }
 
     /// The transactions of a block in order.
@@ -118,15 +121,23 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a value does not decode.
     pub fn transactions(&self, slot: Slot) -> Result<Vec<ExecutedTransaction>, LedgerError> {
-        Ok(block_transactions(self, slot)?.unwrap_or_default())
+        self.read_slot(slot, || Ok(block_transactions(self, slot)?.unwrap_or_default()))
     }
 
-    /// A block, if it was fully executed and is not dead.
+    /// A block, if it was fully executed, is not dead, and has all of its results stored.
     ///
     /// # Errors
     /// If the store fails or something does not decode.
     pub fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
-        let Some(meta) = self.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else {
+        self.read_slot(slot, || match self.unchecked_block(slot)? {
+            Some(block) if self.has_whole_results(&block)? => Ok(Some(block)),
+            _ => Ok(None),
+        })
+    }
+
+    /// A slot's metadata with whichever results are stored for it.
+    pub(crate) fn unchecked_block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
+        let Some(meta) = self.stored_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else {
             return Ok(None);
         };
         Ok(block_transactions(self, slot)?.map(|transactions| Block {

@@ -118,7 +118,8 @@ mod tests {
                 .unwrap()
                 .is_empty()
         );
-        store.commit(&ledger.purge(slot.next(), 100).unwrap(), false).unwrap();
+        ledger.clean_up_below(slot.next()).unwrap();
+        store.commit(&ledger.purge(100).unwrap(), false).unwrap();
         assert!(
             ledger.alternate_outline(block).unwrap().is_none() && ledger.alternate_shreds(block).unwrap().is_empty()
         );

@@ -30,6 +30,12 @@ fn write(store: &MemoryStore, change: impl FnOnce(&mut Batch)) {
     store.commit(&batch, false).unwrap();
 }
 
+/// One step of a purge of the slots below `below`.
+fn purge(ledger: &Ledger, below: u64, rows: usize) -> Result<Batch, LedgerError> {
+    ledger.clean_up_below(slot(below))?;
+    ledger.purge(rows)
+}
+
 fn key(number: u8) -> Pubkey {
     Pubkey::new_from_array([number; 32])
 }
@@ -661,7 +667,7 @@ fn blocks_of_format_3_are_read_and_purged_beside_newer_ones() {
         assert_eq!(history(&ledger, Some(number)), (0..number).rev().collect::<Vec<_>>());
     }
     assert_eq!(history(&ledger, None).len(), 24);
-    store.commit(&ledger.purge(slot(3), 4_096).unwrap(), false).unwrap();
+    store.commit(&purge(&ledger, 3, 4_096).unwrap(), false).unwrap();
     assert_eq!(rows(&store), [0; 5]);
 }
 
@@ -733,7 +739,7 @@ fn rows(store: &MemoryStore) -> Vec<usize> {
 fn purging_forgets_what_is_old_and_nothing_else() {
     let (store, ledger) = ten_slots();
     assert_eq!(rows(&store), [80, 40, 10, 10, 20]);
-    let batch = ledger.purge(slot(7), 4_096).unwrap();
+    let batch = purge(&ledger, 7, 4_096).unwrap();
     store.commit(&batch, false).unwrap();
     assert_eq!(rows(&store), [24, 12, 3, 3, 6]);
     assert_eq!(ledger.lowest_slot().unwrap(), Some(slot(7)));
@@ -743,8 +749,8 @@ fn purging_forgets_what_is_old_and_nothing_else() {
     );
     assert!(ledger.timeline(slot(7)).unwrap().is_some() && ledger.duplicate(slot(7)).unwrap().is_some());
     assert_eq!(ledger.root().unwrap(), Some(slot(9)));
-    assert!(ledger.purge(slot(7), 4_096).unwrap().is_empty());
-    assert!(ledger.purge(slot(3), 4_096).unwrap().is_empty());
+    assert!(purge(&ledger, 7, 4_096).unwrap().is_empty());
+    assert!(purge(&ledger, 3, 4_096).unwrap().is_empty());
 }
 
 #[test]
@@ -887,7 +893,7 @@ fn purging_in_small_steps_comes_to_the_same() {
     let (store, ledger) = ten_slots();
     let mut steps = 0;
     loop {
-        let batch = ledger.purge(slot(7), 5).unwrap();
+        let batch = purge(&ledger, 7, 5).unwrap();
         if batch.is_empty() {
             break;
         }
@@ -905,7 +911,7 @@ fn purging_removes_what_does_not_decode() {
     write(&store, |batch| {
         batch.put(Space::Transactions, [0u8; 12].to_vec(), b"broken".to_vec())
     });
-    store.commit(&ledger.purge(slot(10), 4_096).unwrap(), false).unwrap();
+    store.commit(&purge(&ledger, 10, 4_096).unwrap(), false).unwrap();
     assert_eq!(store.len(Space::Transactions), 0);
 }
 
@@ -1029,7 +1035,7 @@ proptest! {
                     let _ = (ledger.transactions(slot(1)), ledger.slot_meta(slot(1)), ledger.block(slot(1)));
                     let _ = ledger.transaction(&Signature::from([1; 64]));
                     let _ = ledger.signatures_for_address(&key(1), &page, &|_| true);
-                    let _ = ledger.purge(slot(2), 9);
+                    let _ = purge(&ledger, 2, 9);
                 }
             }
         }

@@ -287,7 +287,7 @@ impl Boot {
                 RetainedBlocks::new(self.retention, &ledger, root.slot())?,
                 self.purge_rows,
                 ledger,
-            ),
+            )?,
             checks: Checks::default(),
             publisher: Publisher::new(now),
             counters: Default::default(),

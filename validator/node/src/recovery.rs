@@ -370,10 +370,7 @@ mod tests {
     fn a_ledger_cannot_catch_up_across_purged_blocks() {
         let source = ledger_with(&[0, 1, 2, 3]);
         source.root_fork(Slot::new(3)).unwrap();
-        source
-            .store
-            .commit(&source.ledger.purge(Slot::new(3), 999).unwrap(), true)
-            .unwrap();
+        source.ledger.clean_up_below(Slot::new(3)).unwrap();
         assert!(!ledger_with(&[0, 1]).catch_up(&source).unwrap());
     }
 }

@@ -58,7 +58,7 @@ fn all_checkpoints(chain: &NodeChain) -> String {
 
 impl Blocks for NodeChain {
     fn slots_from(&self, first: Slot, limit: usize) -> Vec<Slot> {
-        self.history.winning_slots(first, limit)
+        readable(self.newest_history().winning_slots(first, limit)).unwrap_or_default()
     }
 
     fn header(&self, slot: Slot) -> Option<Header> {
@@ -134,10 +134,9 @@ impl Evidence for NodeChain {
     fn anchor(&self) -> Option<Checkpoint> {
         let root = Arc::clone(&self.view().finalized);
         let last = root.slot().get();
-        let first = self
-            .history
-            .slots(last - last % ANCHOR_STRIDE..=last, Commitment::Finalized, 1)
-            .pop();
+        let stride = last - last % ANCHOR_STRIDE..=last;
+        let first =
+            readable(self.newest_history().slots(stride, Commitment::Finalized, 1)).and_then(|mut slots| slots.pop());
 
         let shared = first.and_then(|slot| Some(Anchor::new(slot, self.header(slot)?.hash())));
         let anchor = shared.unwrap_or_else(|| Anchor::new(root.slot(), root.hash()));

@@ -4,6 +4,8 @@ mod bundles;
 mod cheater;
 pub mod evidence;
 mod history;
+#[cfg(test)]
+mod purge_tests;
 mod rpc;
 pub mod streams;
 #[cfg(test)]

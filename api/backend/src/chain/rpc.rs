@@ -7,19 +7,22 @@
 //! timeline, so its numbers are the ledger's slots.
 
 use super::NodeChain;
-use crate::{bank_facts::BankFacts, faucet::Request, remote_faucet, view};
+use crate::{bank_facts::BankFacts, faucet::Request, history::ViewHistory, remote_faucet, view};
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
+use sundog_ledger::LedgerError;
 use sundog_light::prove::Evidence;
 use sundog_node::View;
 use sundog_os::clock::unix_ms;
 use sundog_reports::telemetry::Failure;
 use sundog_rpc::chain::{AirdropRefusal, Delay, SignatureStatus, Simulation, Submission, SubmitRefusal};
 use sundog_rpc::chain::{Heights, NodeFacts, PerformanceSample};
-use sundog_rpc::{BankView, BlockPrices, Chain, Commitment, History, block_engine::BlockEngine, cheater::Cheater};
-use sundog_storage::snapshots;
+use sundog_rpc::{
+    BankView, BlockPrices, Chain, Commitment, HistoryReader, RpcError, block_engine::BlockEngine, cheater::Cheater,
+};
+use sundog_storage::{rooted::readable, snapshots};
 use sundog_types::{
     Hash, Pubkey, Signature, Slot,
     consensus_report::{ForksFacts, TowerFacts},
@@ -102,11 +105,11 @@ impl Chain for NodeChain {
         self.view().builds_on_confirmed()
     }
 
-    fn history(&self) -> &dyn History {
+    fn history(&self) -> HistoryReader<'_> {
         if self.client_view.is_some() {
-            self
+            HistoryReader::new(self.numbered_history())
         } else {
-            &*self.history
+            HistoryReader::new(self.newest_history())
         }
     }
 
@@ -141,7 +144,7 @@ impl Chain for NodeChain {
         lock(&self.node.notes).failures.record(failure);
     }
 
-    fn refused(&self, transaction: &VersionedTransaction, why: &sundog_rpc::RpcError) {
+    fn refused(&self, transaction: &VersionedTransaction, why: &RpcError) {
         if let Some(signature) = transaction.signatures.first() {
             let failure = Failure::refused(unix_ms(), *signature, why.message.clone());
             lock(&self.node.notes).failures.record(failure);
@@ -159,7 +162,7 @@ impl Chain for NodeChain {
     }
 
     fn signature_status(&self, signature: &Signature, search_history: bool) -> Option<SignatureStatus> {
-        self.status_in(&self.view(), signature, search_history)
+        readable(self.status_in(&self.newest_history(), signature, search_history))?
     }
 
     fn signature_statuses(
@@ -167,13 +170,11 @@ impl Chain for NodeChain {
         signatures: &[Signature],
         search_history: bool,
         commitment: Commitment,
-    ) -> (Slot, Vec<Option<SignatureStatus>>) {
-        let view = self.view();
-        let status = |signature| self.status_in(&view, signature, search_history);
-        (
-            self.bank_in(&view, commitment).slot(),
-            signatures.iter().map(status).collect(),
-        )
+    ) -> Result<(Slot, Vec<Option<SignatureStatus>>), RpcError> {
+        let history = self.newest_history();
+        let status = |signature| self.status_in(&history, signature, search_history);
+        let statuses = signatures.iter().map(status).collect::<Result<_, _>>()?;
+        Ok((self.bank_in(&history.view, commitment).slot(), statuses))
     }
 
     fn status_delay(&self, signature: &Signature) -> Option<Delay> {
@@ -199,16 +200,16 @@ impl Chain for NodeChain {
     }
 
     fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
-        let fees = self
-            .prices
-            .recent(&*self.history, self.view().confirmed.slot(), accounts);
+        let history = HistoryReader::new(self.newest_history());
+        let fees = self.prices.recent(&history, self.view().confirmed.slot(), accounts);
         fees.into_iter()
             .filter_map(|(slot, fee)| Some((self.number(slot)?, fee)))
             .collect()
     }
 
     fn block_prices(&self) -> Vec<(Slot, Arc<BlockPrices>)> {
-        let blocks = self.prices.blocks(&*self.history, self.view().confirmed.slot());
+        let history = HistoryReader::new(self.newest_history());
+        let blocks = self.prices.blocks(&history, self.view().confirmed.slot());
         blocks
             .into_iter()
             .filter_map(|(slot, prices)| Some((self.number(slot)?, prices)))
@@ -256,7 +257,7 @@ impl Chain for NodeChain {
         let signature = submission.signature;
 
         // A held transaction reports `processed`. Holding one that has landed would let a resend downgrade its status.
-        if self.paces_confirmations() && self.history.signature_status(&self.view(), &signature, false).is_none() {
+        if self.paces_confirmations() && matches!(self.newest_history().signature_status(&signature, false), Ok(None)) {
             client_view.pacer.hold(signature);
         }
 
@@ -302,25 +303,28 @@ impl NodeChain {
         }
     }
 
-    fn status_in(&self, view: &View, signature: &Signature, search_history: bool) -> Option<SignatureStatus> {
+    /// The status of a transaction as this chain's clients are told it.
+    fn status_in(
+        &self,
+        history: &ViewHistory<'_>,
+        signature: &Signature,
+        search_history: bool,
+    ) -> Result<Option<SignatureStatus>, LedgerError> {
         // A transaction that we signed on the client's behalf is on chain under another signature.
         let signature = self.landed_signature(signature);
-        let mut status = self.history.signature_status(view, &signature, search_history)?;
+        let status = history.signature_status(&signature, search_history)?;
         let Some(client_view) = &self.client_view else {
-            return Some(status);
+            return Ok(status);
         };
-        if status.commitment < self.served(Commitment::Processed) {
-            return None;
-        }
+        let Some(mut status) = status.filter(|status| status.commitment >= self.served(Commitment::Processed)) else {
+            return Ok(None);
+        };
 
         if client_view.pacer.is_holding(&signature) {
             status.commitment = Commitment::Processed;
             status.confirmations = 0;
         }
-        Some(SignatureStatus {
-            slot: self.number(status.slot)?,
-            ..status
-        })
+        Ok(self.number(status.slot).map(|slot| SignatureStatus { slot, ..status }))
     }
 
     /// Whether confirmations are held back until their slot ends. Ending a slot takes a cheat, so we need the authority.

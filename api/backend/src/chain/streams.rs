@@ -90,16 +90,22 @@ pub async fn serve(listener: LimitedListener, chain: Arc<NodeChain>, budget: Arc
 
 impl Source for NodeChain {
     fn next_block(&self, from: Slot, at_least: Commitment) -> Option<(Slot, Commitment, Hash)> {
-        let slot = match at_least {
-            Commitment::Processed => self.history.winning_slots(from, 1).pop()?,
-            level => self.history.slots(from.get()..=u64::MAX, level, 1).pop()?,
+        let history = self.newest_history();
+        let slots = match at_least {
+            Commitment::Processed => history.winning_slots(from, 1),
+            level => history.slots(from.get()..=u64::MAX, level, 1),
         };
+        let Some(mut slots) = readable(slots) else {
+            // No block has this hash, so the stream ends with an error, and does not go on at the tip.
+            return Some((from, at_least, Hash::default()));
+        };
+        let slot = slots.pop()?;
         let meta = readable(self.history.blocks().slot_meta(slot))
             .flatten()
             .unwrap_or_default();
 
         // A block that was purged a moment ago is still returned, so that the stream reports the gap.
-        let commitment = self.history.commitment(slot).unwrap_or(at_least).max(at_least);
+        let commitment = history.commitment_of_found(slot).unwrap_or(at_least).max(at_least);
         Some((slot, commitment, meta.bank_hash))
     }
 
@@ -108,8 +114,8 @@ impl Source for NodeChain {
     }
 
     fn first_kept(&self) -> Slot {
-        self.history
-            .first_available()
+        readable(self.history.ledger.first_available())
+            .unwrap_or_default()
             .max(view::timeline(&self.view()).first_slot())
     }
 

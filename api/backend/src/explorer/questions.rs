@@ -10,7 +10,7 @@ use sundog_reports::{
     queries::{Facts as _, Question, Unanswered, failures::FailureReport},
     telemetry::{Failure, Failures},
 };
-use sundog_types::{RpcSlot, Signature};
+use sundog_types::{RpcSlot, Signature, Slot};
 
 /// What one node has recorded.
 pub struct Records<'a> {
@@ -44,7 +44,8 @@ impl Records<'_> {
             }
             Question::Transaction(signature) => {
                 let marks = marks(&signature);
-                let mut report = trace::read(&signature, &marks, ledger, view).map_err(unreadable)?;
+                let report = ledger.read_from(Slot::ZERO, |_| trace::read(&signature, &marks, ledger, view));
+                let mut report = report.map_err(unreadable)?;
                 trace::add_failures(&mut report, &signature, &marks, failures);
                 Some(report.to_json())
             }

@@ -110,12 +110,12 @@ pub(super) fn get_block_commitment(chain: &dyn Chain, mut params: Params) -> Res
     params.arity(1, 1)?;
     let slot = Slot::new(params.take(0)?);
     let history = chain.history();
-    let reached = history.commitment(slot);
+    let reached = history.commitment(slot)?;
 
     // Votes on one fork say nothing about a block of another.
     let is_off_fork = reached == Some(Commitment::Confirmed)
         && history
-            .slots(slot.get()..=slot.get(), Commitment::Processed, 1)
+            .slots(slot.get()..=slot.get(), Commitment::Processed, 1)?
             .is_empty();
     let voters = chain
         .bank(if is_off_fork {

@@ -16,7 +16,7 @@ use solana_rpc_client_types::config::{
 };
 use solana_transaction::versioned::TransactionVersion;
 use solana_transaction_status::UiConfirmedBlock;
-use sundog_ledger::{Block, SlotMeta};
+use sundog_ledger::SlotMeta;
 use sundog_types::{Slot, executed::ExecutedTransaction};
 
 /// The most slots over which one request may list blocks.
@@ -39,7 +39,9 @@ pub(super) fn get_block(chain: &dyn Chain, mut params: Params, text: &mut Writer
     }
     .check(chain)?;
     let commitment = at_least_confirmed(config.commitment)?;
-    let block = block_at(chain, slot, chain.served(commitment))?;
+    let history = chain.history();
+    let block = history.block(slot, chain.served(commitment))?;
+    let reward_partitions = history.reward_partitions(slot)?;
     let _held = text.borrow(TRANSACTION_BYTES * block.transactions.len())?;
     let transactions = block
         .transactions
@@ -52,6 +54,7 @@ pub(super) fn get_block(chain: &dyn Chain, mut params: Params, text: &mut Writer
         ShownBlock {
             slot,
             meta: &block.meta,
+            reward_partitions,
             transactions,
         },
         &shape,
@@ -70,6 +73,7 @@ pub(crate) fn is_listed(executed: &ExecutedTransaction, shape: &Shape) -> bool {
 pub(crate) struct ShownBlock<'a> {
     pub(crate) slot: Slot,
     pub(crate) meta: &'a SlotMeta,
+    pub(crate) reward_partitions: Option<u64>,
     pub(crate) transactions: Vec<&'a ExecutedTransaction>,
 }
 
@@ -83,6 +87,7 @@ pub(crate) fn write_block(
     let ShownBlock {
         slot,
         meta,
+        reward_partitions,
         transactions,
     } = block;
     text.raw("{")?;
@@ -110,7 +115,7 @@ pub(crate) fn write_block(
         transactions: None,
         signatures: None,
         rewards: shape.rewards.then(|| encode_rewards(&meta.rewards, unit)),
-        num_reward_partitions: chain.history().reward_partitions(slot),
+        num_reward_partitions: reward_partitions,
         block_time: Some(meta.block_time),
         block_height: Some(meta.block_height),
     };
@@ -132,61 +137,25 @@ pub(crate) fn write_block(
     text.raw("}")
 }
 
-/// The block of a slot if it has reached the commitment, or why there is none.
-fn block_at(chain: &dyn Chain, slot: Slot, commitment: Commitment) -> Result<Block, RpcError> {
-    let history = chain.history();
-    let finalized = chain.bank(Commitment::Finalized).slot();
-    if history.commitment(slot).is_some_and(|reached| reached >= commitment)
-        && let Some(block) = history.block(slot)
-    {
-        return Ok(block);
-    }
-    Err(missing(chain, slot, finalized))
-}
-
-/// Why there is no block in a slot. Read `finalized` before looking for the block, or one that is finalized in between
-/// would be reported as skipped.
-pub(super) fn missing(chain: &dyn Chain, slot: Slot, finalized: Slot) -> RpcError {
-    let first = chain.history().first_available();
-    if slot < first {
-        let message = format!("Block {slot} cleaned up, does not exist on node. First available block: {first}");
-        return RpcError::new(error::BLOCK_CLEANED_UP, message);
-    }
-    if slot < finalized {
-        let message = format!("Slot {slot} was skipped, or missing due to ledger jump to recent snapshot");
-        return RpcError::new(error::SLOT_SKIPPED, message);
-    }
-    not_available(slot.get())
-}
-
-/// There is no block in a slot yet.
-pub(super) fn not_available(slot: u64) -> RpcError {
-    RpcError::new(
-        error::BLOCK_NOT_AVAILABLE,
-        format!("Block not available for slot {slot}"),
-    )
-}
-
 /// `getBlockTime`
 pub(super) fn get_block_time(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(1, 1)?;
     let slot = Slot::new(params.take(0)?);
     let history = chain.history();
-    let finalized = chain.bank(Commitment::Finalized).slot();
     // Above the root, Agave answers from any bank that it has, whatever its fork or commitment.
-    let is_live = slot == Slot::ZERO || slot > finalized || history.commitment(slot).is_some();
+    let is_live = slot == Slot::ZERO || slot > history.finalized() || history.commitment(slot)?.is_some();
     // A node that started from a snapshot has a bank for its root, but no block.
     let from_bank = || {
         let banks = [Commitment::Processed, Commitment::Confirmed, Commitment::Finalized].map(|each| chain.bank(each));
         let bank = banks.into_iter().find(|bank| bank.slot() == slot);
         bank.map_or(Ok(None), |bank| super::clock(&*bank))
     };
-    if let Some(time) = history.block_time(slot).filter(|_| is_live) {
+    if let Some(time) = history.block_time(slot)?.filter(|_| is_live) {
         return Ok(json!(time));
     }
     match from_bank()? {
         Some(clock) => Ok(json!(clock.unix_timestamp)),
-        None => Err(missing(chain, slot, finalized)),
+        None => Err(history.missing(slot)),
     }
 }
 
@@ -215,7 +184,7 @@ pub(super) fn get_blocks(chain: &dyn Chain, mut params: Params, text: &mut Write
     }
     let slots = chain
         .history()
-        .slots(first..=last, commitment, BLOCKS_RANGE_MAX as usize + 1);
+        .slots(first..=last, commitment, BLOCKS_RANGE_MAX as usize + 1)?;
     text.list(slots, |text, slot| text.json(&slot.get()))
 }
 
@@ -234,20 +203,20 @@ pub(super) fn get_blocks_with_limit(chain: &dyn Chain, mut params: Params, text:
     if tip < first || limit == 0 {
         return text.raw("[]");
     }
-    let slots = chain.history().slots(first..=tip, commitment, limit as usize);
+    let slots = chain.history().slots(first..=tip, commitment, limit as usize)?;
     text.list(slots, |text, slot| text.json(&slot.get()))
 }
 
 /// `getFirstAvailableBlock`
 pub(super) fn get_first_available_block(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
-    Ok(json!(chain.history().first_available().get()))
+    Ok(json!(chain.history().first_available()?.get()))
 }
 
 /// `minimumLedgerSlot`
 pub(super) fn minimum_ledger_slot(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
-    Ok(json!(chain.history().first_available().get()))
+    Ok(json!(chain.history().first_available()?.get()))
 }
 
 /// `getHighestSnapshotSlot`. This node takes full snapshots only.

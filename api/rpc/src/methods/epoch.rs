@@ -221,7 +221,7 @@ fn produced(
 ) -> Result<Vec<Slot>, RpcError> {
     let account = bank.account(&sysvar::slot_history::ID)?;
     let Some(history) = account.and_then(|account| bincode::deserialize::<SlotHistory>(account.data()).ok()) else {
-        return Ok(chain.history().slots(range, commitment, PRODUCTION_SLOTS_MAX as usize));
+        return chain.history().slots(range, commitment, PRODUCTION_SLOTS_MAX as usize);
     };
 
     let timeline = chain.timeline();

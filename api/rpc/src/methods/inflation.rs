@@ -1,9 +1,6 @@
 //! Methods about inflation and what it pays.
 
-use super::{
-    blocks::{missing, not_available},
-    to_json,
-};
+use super::to_json;
 use crate::{
     chain::{BankView, Chain},
     commitment::Commitment,
@@ -105,26 +102,19 @@ fn paid_for(
         schedule.get_first_slot_in_epoch(next),
         schedule.get_last_slot_in_epoch(next),
     );
-    if first < chain.history().first_available().get() {
-        return Err(missing(
-            chain,
-            Slot::new(first),
-            chain.bank(Commitment::Finalized).slot(),
-        ));
-    }
+    let history = chain.history();
+    history.require(Slot::new(first))?;
     // Stake accounts are paid in a tenth of an epoch's blocks at most, after the vote accounts.
     let blocks = usize::try_from(schedule.get_slots_in_epoch(next) / 10)
         .unwrap_or(usize::MAX)
         .saturating_add(2);
-    let slots = chain.history().slots(first..=last, commitment, blocks);
+    let slots = history.slots(first..=last, commitment, blocks)?;
     if slots.is_empty() {
-        return Err(not_available(first));
+        return Err(RpcError::block_not_available(first));
     }
     let mut paid = BTreeMap::new();
     for (place, slot) in slots.into_iter().enumerate() {
-        let Some(block) = chain.history().block(slot) else {
-            break;
-        };
+        let block = history.block(slot, chain.served(commitment))?;
         let rewards = block.meta.rewards.iter();
         let unit = CommissionUnit::of_block(slot, &block.meta.rewards, || chain.bank(Commitment::Processed))?;
         let before = paid.len();

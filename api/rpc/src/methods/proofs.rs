@@ -24,7 +24,10 @@ fn encoded(proof: &impl Serialize) -> String {
     BASE64_STANDARD.encode(wire::encode(proof))
 }
 
-fn no_block(slot: Slot) -> RpcError {
+fn no_block(chain: &dyn Chain, slot: Slot) -> RpcError {
+    if let Err(cleaned_up) = chain.history().check_available(slot) {
+        return cleaned_up;
+    }
     RpcError::new(
         BLOCK_NOT_AVAILABLE,
         format!("This node has no provable block for slot {slot}"),
@@ -52,9 +55,10 @@ pub(super) fn get_headers(chain: &dyn Chain, mut params: Params, text: &mut Writ
     if last > chain.bank(super::send::newest(chain)).slot() {
         return text.raw("null");
     }
-    // A page with a gap at its start would look like another chain.
-    let is_kept = evidence.header(after).is_some() || chain.history().first_available() <= after.saturating_add(1);
-    let page = is_kept.then(|| prove::headers(evidence, after, last)).flatten();
+    // A page with a gap at its start would look like another chain. A purge can make one while the page is read.
+    let page = prove::headers(evidence, after, last);
+    let is_kept = evidence.header(after).is_some() || chain.history().first_available()? <= after.saturating_add(1);
+    let page = page.filter(|_| is_kept);
     let gone = || {
         RpcError::new(
             BLOCK_CLEANED_UP,
@@ -83,13 +87,16 @@ pub(super) fn get_certificate(chain: &dyn Chain, mut params: Params, text: &mut 
         )));
     }
     let evidence = evidence(chain)?;
-    evidence.header(slot).ok_or_else(|| no_block(slot))?;
-    let depth = prove::depth_of_known_stakes(evidence, slot).ok_or_else(|| no_block(slot))?;
+    evidence.header(slot).ok_or_else(|| no_block(chain, slot))?;
+    let depth = prove::depth_of_known_stakes(evidence, slot).ok_or_else(|| no_block(chain, slot))?;
     let wanted = Wanted {
         depth: wanted.depth.max(depth),
         ..wanted
     };
-    text.json(&prove::certificate(evidence, slot, wanted).as_ref().map(encoded))
+    let certificate = prove::certificate(evidence, slot, wanted);
+    // If a purge has overtaken the search, it has missed votes or begun at a later block.
+    evidence.header(slot).ok_or_else(|| no_block(chain, slot))?;
+    text.json(&certificate.as_ref().map(encoded))
 }
 
 /// `sundog_getInclusion`
@@ -97,20 +104,17 @@ pub(super) fn get_inclusion(chain: &dyn Chain, mut params: Params, text: &mut Wr
     params.arity(1, 1)?;
     let signature = parse_signature(&params.take::<String>(0)?)?;
     let (evidence, history) = (evidence(chain)?, chain.history());
-    let is_confirmed = |slot: &Slot| history.commitment(*slot) >= Some(crate::Commitment::Confirmed);
-    let Some(slot) = history
-        .transaction(&signature)
-        .map(|found| found.slot)
-        .filter(is_confirmed)
-    else {
+    let found = history.transaction(&signature, crate::Commitment::Confirmed)?;
+    let Some(slot) = found.map(|found| found.slot) else {
         return text.raw("null");
     };
     let (parent, own) = evidence
         .parent_header(slot)
         .zip(evidence.header(slot))
-        .ok_or_else(|| no_block(slot))?;
+        .ok_or_else(|| no_block(chain, slot))?;
     // The last shreds may not be written yet.
     let entries = Some(evidence.entries(slot)).filter(|all| all.last().is_some_and(|last| last.hash == own.blockhash));
+    history.check_available(slot)?;
     let proof = entries.and_then(|entries| Inclusion::new(parent, &entries, &signature));
     text.json(&proof.map(|proof| json!({ "slot": slot, "proof": encoded(&proof) })))
 }
@@ -119,9 +123,11 @@ pub(super) fn get_inclusion(chain: &dyn Chain, mut params: Params, text: &mut Wr
 pub(super) fn get_write_set(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 1)?;
     let (slot, evidence) = (params.take(0)?, evidence(chain)?);
-    let parent = evidence.parent_header(slot).ok_or_else(|| no_block(slot))?;
+    // This is read first, because a purge also removes the sign that a slot was rooted.
+    let commitment = chain.history().commitment(slot)?;
+    let parent = evidence.parent_header(slot).ok_or_else(|| no_block(chain, slot))?;
     let block = evidence.recent(slot);
-    if block.is_none() && chain.history().commitment(slot) == Some(crate::Commitment::Finalized) {
+    if block.is_none() && commitment == Some(crate::Commitment::Finalized) {
         return Err(RpcError::new(
             BLOCK_CLEANED_UP,
             format!("The write set of slot {slot} is no longer kept"),

@@ -55,7 +55,7 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text
     } else {
         Commitment::Processed
     };
-    let (searched, found) = chain.signature_statuses(&signatures, config.search_transaction_history, at_least);
+    let (searched, found) = chain.signature_statuses(&signatures, config.search_transaction_history, at_least)?;
     let searched = searched.get();
     if config.min_context_slot > Some(searched) {
         return Err(RpcError::min_context_slot(searched));
@@ -104,19 +104,13 @@ pub(super) fn get_transaction(chain: &dyn Chain, mut params: Params, text: &mut 
     let commitment = chain.served(at_least_confirmed(config.commitment)?);
     bank_at(chain, commitment, min_context_slot)?;
     let history = chain.history();
-    let Some(found) = history.transaction(&signature) else {
+    let Some(found) = history.transaction(&signature, commitment)? else {
         return text.raw("null");
     };
-    if history
-        .commitment(found.slot)
-        .is_none_or(|reached| reached < commitment)
-    {
-        return text.raw("null");
-    }
     text.json(&EncodedConfirmedTransactionWithStatusMeta {
         slot: found.slot.get(),
         transaction: encode_transaction(chain, &found.record, &shape)?,
-        block_time: history.block_time(found.slot),
+        block_time: history.block_time(found.slot)?,
         transaction_index: if chain.node().follows_3_1() {
             None
         } else {
@@ -146,10 +140,10 @@ pub(super) fn get_signatures_for_address(
     let until = config.until.as_deref().map(parse_signature).transpose()?;
     let history = chain.history();
     let is_3_1 = chain.node().follows_3_1();
-    let place = |signature: Signature| match history.transaction(&signature) {
-        Some(found) if history.commitment(found.slot) >= Some(at_least) => Ok(Some((found.slot, found.index))),
-        _ if is_3_1 => Ok(None),
-        _ => Err(RpcError::new(
+    let place = |signature: Signature| match history.transaction(&signature, at_least)? {
+        Some(found) => Ok(Some((found.slot, found.index))),
+        None if is_3_1 => Ok(None),
+        None => Err(RpcError::new(
             FILTER_TRANSACTION_NOT_FOUND,
             format!("Transaction {signature} not found"),
         )),
@@ -165,20 +159,15 @@ pub(super) fn get_signatures_for_address(
         return text.raw("[]");
     }
 
-    let lines = history.signatures_of(&address, &window, at_least);
-    // Lines go back in time, so all that follow a finalized one are finalized too.
-    let mut commitment = None;
+    let lines = history.signatures_of(&address, &window, at_least)?;
     text.list(lines.into_iter().take(limit), |text, line| {
-        if commitment != Some(Commitment::Finalized) {
-            commitment = history.commitment(line.slot);
-        }
         text.json(&RpcConfirmedTransactionStatusWithSignature {
             signature: line.signature.to_string(),
             slot: line.slot.get(),
             err: line.err.map(Into::into),
             memo: line.memo,
             block_time: line.block_time,
-            confirmation_status: commitment.map(Into::into),
+            confirmation_status: history.commitment_of_found(line.slot).map(Into::into),
             transaction_index: if is_3_1 { None } else { Some(line.index) },
         })
     })

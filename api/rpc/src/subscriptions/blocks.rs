@@ -53,7 +53,9 @@ impl BlockFilter {
 
     /// Whether the subscriber hears of this block.
     pub(super) fn wants(&self, block: &FrozenBlock) -> bool {
-        self.mentions.is_none() || block.transactions.iter().any(|executed| self.shows(executed))
+        self.mentions.is_none()
+            || block.lacks_transactions()
+            || block.transactions.iter().any(|executed| self.shows(executed))
     }
 
     fn shows(&self, executed: &ExecutedTransaction) -> bool {
@@ -63,9 +65,17 @@ impl BlockFilter {
                 .is_none_or(|key| executed.addresses().any(|address| *address == key))
     }
 
-    /// Writes the value of the notification: the block, or that it has a transaction which the subscriber cannot read.
+    /// Writes the value of the notification: the block, or why the subscriber cannot have it.
     pub(super) fn write(&self, chain: &dyn Chain, text: &mut Writer, block: &FrozenBlock) -> Result<(), RpcError> {
         let slot = block.slot.get();
+        let reward_partitions = match chain.history().reward_partitions(block.slot) {
+            Ok(partitions) if !block.lacks_transactions() => partitions,
+            // A part of the block had to come from the ledger, which no longer has it.
+            _ => {
+                let err = Some(RpcBlockUpdateError::BlockStoreError);
+                return text.json(&RpcBlockUpdate { slot, block: None, err });
+            }
+        };
         let shown: Vec<_> = block
             .transactions
             .iter()
@@ -79,6 +89,7 @@ impl BlockFilter {
         let shown = ShownBlock {
             slot: block.slot,
             meta: &block.meta,
+            reward_partitions,
             transactions: shown,
         };
         write_block(chain, text, shown, &self.shape)?;

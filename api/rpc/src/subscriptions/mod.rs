@@ -351,9 +351,9 @@ impl Subscriptions {
             if self.reads_transactions() {
                 // These blocks arrived before the first subscriber that reads their transactions.
                 for block in &mut fresh.blocks {
-                    if block.entries > 0
-                        && block.transactions.is_empty()
-                        && let Some(stored) = chain.history().block(block.slot)
+                    if block.lacks_transactions()
+                        && let Ok(Some(stored)) = chain.history().stored_block(block.slot)
+                        && stored.meta.blockhash == block.meta.blockhash
                     {
                         *block = block.with(stored.transactions);
                     }

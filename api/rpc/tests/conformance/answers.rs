@@ -312,7 +312,7 @@ fn the_largest_accounts_come_first() {
 #[test]
 fn prices_are_told_for_every_recent_block_up_to_the_confirmed_one() {
     let prices = Prices::default();
-    let slots = |confirmed| prices.recent(&Fake::default(), Slot::new(confirmed), &[]);
+    let slots = |confirmed| prices.recent(&sundog_rpc::Chain::history(&Fake::default()), Slot::new(confirmed), &[]);
     assert_eq!(slots(158).last(), Some(&(Slot::new(158), 0)));
     assert!(slots(160).len() > slots(158).len());
 }

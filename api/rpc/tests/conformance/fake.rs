@@ -16,9 +16,9 @@ use std::{
     ops::RangeInclusive,
     sync::{Arc, Mutex},
 };
-use sundog_ledger::{AddressRecord, Block, Located, SlotMeta};
+use sundog_ledger::{AddressRecord, Block, LedgerError, Located, SlotMeta};
 use sundog_rpc::{
-    BankView, Chain, Commitment, Expired, History, Purse, Reply, Rpc,
+    BankView, Chain, Commitment, Expired, History, HistoryReader, Purse, Reply, Rpc,
     budget::{BUDGET_BYTES, Budget},
     chain::{
         AirdropRefusal, Heights, Inflation, LatestBlockhash, NodeFacts, PerformanceSample, SignatureStatus, Simulation,
@@ -414,8 +414,8 @@ impl Chain for Fake {
     fn bank(&self, commitment: Commitment) -> Arc<dyn BankView> {
         Arc::clone(&self.banks.lock().expect("no panic")[commitment as usize]) as Arc<dyn BankView>
     }
-    fn history(&self) -> &dyn History {
-        self
+    fn history(&self) -> HistoryReader<'_> {
+        HistoryReader::new(self)
     }
     fn newest_snapshot(&self) -> Option<Slot> {
         self.snapshot
@@ -512,43 +512,53 @@ impl Chain for Fake {
     }
 }
 
-impl History for Fake {
-    fn commitment(&self, slot: Slot) -> Option<Commitment> {
+impl History for &Fake {
+    fn finalized(&self) -> Slot {
+        self.bank(Commitment::Finalized).slot()
+    }
+    fn commitment(&self, slot: Slot) -> Result<Option<Commitment>, LedgerError> {
+        Ok(self.commitment_of_found(slot))
+    }
+    fn commitment_of_found(&self, slot: Slot) -> Option<Commitment> {
         self.blocks.get(&slot).map(|(commitment, _)| *commitment)
     }
-    fn block(&self, slot: Slot) -> Option<Block> {
-        self.blocks.get(&slot).map(|(_, block)| block.clone())
+    fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
+        Ok(self.blocks.get(&slot).map(|(_, block)| block.clone()))
     }
-    fn block_time(&self, slot: Slot) -> Option<i64> {
+    fn block_time(&self, slot: Slot) -> Result<Option<i64>, LedgerError> {
         if slot == Slot::ZERO {
-            Some(1_600_000_000)
-        } else {
-            Some(self.block(slot)?.meta.block_time)
+            return Ok(Some(1_600_000_000));
         }
+        Ok(self.blocks.get(&slot).map(|(_, block)| block.meta.block_time))
     }
-    fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {
+    fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Result<Vec<Slot>, LedgerError> {
         let sure = self
             .blocks
             .iter()
             .filter(|(slot, (standing, _))| range.contains(&slot.get()) && *standing >= at_least);
-        sure.map(|(slot, _)| *slot).take(limit).collect()
+        Ok(sure.map(|(slot, _)| *slot).take(limit).collect())
     }
-    fn first_available(&self) -> Slot {
-        Slot::new(156)
+    fn first_available(&self) -> Result<Slot, LedgerError> {
+        Ok(Slot::new(156))
     }
-    fn transaction(&self, signature: &Signature) -> Option<Located> {
+    fn transaction(&self, signature: &Signature) -> Result<Option<Located>, LedgerError> {
         let mut all = self
             .blocks
             .values()
             .flat_map(|(_, block)| block.transactions.iter().map(|record| (block.slot, record)));
-        let (slot, record) = all.find(|(_, record)| record.signature() == *signature)?;
-        Some(Located {
+        let found = all.find(|(_, record)| record.signature() == *signature);
+        Ok(found.map(|(slot, record)| Located {
             slot,
             index: 0,
             record: record.clone(),
-        })
+        }))
     }
-    fn signatures_of(&self, _: &Pubkey, window: &sundog_ledger::Window, _: Commitment) -> Vec<AddressRecord> {
+    fn signatures_of(
+        &self,
+        _: &Pubkey,
+        window: &sundog_ledger::Window,
+        _: Commitment,
+    ) -> Result<Vec<AddressRecord>, LedgerError> {
         let line = AddressRecord {
             signature: Signature::from([5; 64]),
             slot: Slot::new(158),
@@ -557,6 +567,6 @@ impl History for Fake {
             memo: Some("[2] hi".to_owned()),
             block_time: Some(1_700_000_000),
         };
-        vec![line; window.limit.min(3)]
+        Ok(vec![line; window.limit.min(3)])
     }
 }

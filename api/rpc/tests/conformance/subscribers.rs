@@ -609,9 +609,26 @@ fn a_block_with_a_version_that_the_subscriber_does_not_know_is_told_as_an_error(
 }
 
 #[test]
+fn an_earlier_block_that_the_ledger_lacks_is_told_as_an_error_and_not_as_empty() {
+    // The ledger has another version of slot 158, and nothing of slot 200.
+    for slot in [158, 200] {
+        let mut world = World::new();
+        world.event(ChainEvent::Frozen(Arc::new(frozen(slot, slot - 1))));
+        world.subscribe("blockSubscribe", json!(["all"]));
+        world.bank(Commitment::Finalized, slot, |_| {});
+        assert_eq!(
+            world.moved(),
+            [json!({ "slot": slot, "block": null, "err": "BlockStoreError" })]
+        );
+    }
+}
+
+#[test]
 fn a_block_that_was_executed_before_anybody_subscribed_is_told_from_the_ledger() {
     let mut world = World::new();
-    world.event(ChainEvent::Frozen(Arc::new(frozen(158, 157))));
+    let mut block = frozen(158, 157);
+    block.meta = world.fake.blocks[&block.slot].1.meta.clone();
+    world.event(ChainEvent::Frozen(Arc::new(block)));
     world.subscribe("logsSubscribe", json!(["all"]));
     world.bank(Commitment::Finalized, 158, |_| {});
     let stored = world.fake.blocks[&Slot::new(158)].1.transactions[0]

@@ -247,7 +247,7 @@ impl Content {
 
     fn meta(&self) -> proto::SubscribeUpdateBlockMeta {
         let meta = &self.block.meta;
-        let partitions = rewards::partitions(meta, &self.block.details);
+        let partitions = rewards::partitions(meta, &self.block.details.writes);
         proto::SubscribeUpdateBlockMeta {
             slot: self.slot,
             blockhash: meta.blockhash.to_string(),

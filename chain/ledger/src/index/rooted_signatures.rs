@@ -114,41 +114,59 @@ impl RootedSignatures {
         })
     }
 
-    /// A transaction, from a block up to the root of the last [`Self::update`] whose slot `on_fork` accepts.
-    ///
-    /// # Errors
-    /// If the store fails or something does not decode.
-    pub fn find(
-        &self,
-        ledger: &Ledger,
-        signature: &Signature,
-        depth: Depth,
-        on_fork: &dyn Fn(Slot) -> bool,
-    ) -> Result<Option<Located>, LedgerError> {
+    /// Where a signature may be, up to the root of the last [`Self::update`]. This reads no store, so a lock around it
+    /// is held only briefly.
+    #[must_use]
+    pub fn candidates(&self, signature: &Signature, depth: Depth) -> Candidates {
         let print = signature_fingerprint(signature) as u32;
         let same_print = (print, 0, Slot::ZERO)..=(print, u32::MAX, Slot::new(u64::MAX));
         let entries = [&self.young, &self.old].map(|generation| generation.entries.range(same_print.clone()));
-        let mut places: Vec<Place> = entries
+        let places = entries
             .into_iter()
             .flatten()
-            .map(|(_, position, slot)| (*slot, *position))
-            .collect();
-        if self.has_standalone {
-            places.extend(Standalone { store: &*ledger.store }.places(signature)?);
+            .map(|(_, position, slot)| (*slot, *position));
+        Candidates {
+            signature: *signature,
+            places: places.collect(),
+            has_standalone: self.has_standalone,
+            last_uncopied: self.old.first.previous().filter(|_| depth == Depth::All),
         }
-        if let Some(found) = ledger.transaction_among(&places, signature, on_fork)? {
-            return Ok(Some(found));
-        }
-
-        let Some(last) = self.old.first.previous().filter(|_| depth == Depth::All) else {
-            return Ok(None);
-        };
-        let older = Indexes { ledger }.places_of(signature, Slot::ZERO..=last)?;
-        ledger.transaction_among(&older, signature, on_fork)
     }
 
     #[cfg(test)]
     pub(crate) fn count(&self) -> usize {
         self.young.entries.len() + self.old.entries.len()
+    }
+}
+
+/// Where to look for one transaction.
+pub struct Candidates {
+    signature: Signature,
+    places: Vec<Place>,
+    has_standalone: bool,
+    /// The store's index is searched up to this slot.
+    last_uncopied: Option<Slot>,
+}
+
+impl Candidates {
+    /// The transaction, from a block whose slot `on_fork` accepts.
+    ///
+    /// # Errors
+    /// If the store fails or something does not decode.
+    pub fn find(mut self, ledger: &Ledger, on_fork: &dyn Fn(Slot) -> bool) -> Result<Option<Located>, LedgerError> {
+        let signature = &self.signature;
+        if self.has_standalone {
+            self.places
+                .extend(Standalone { store: &*ledger.store }.places(signature)?);
+        }
+        if let Some(found) = ledger.transaction_among(&self.places, signature, on_fork)? {
+            return Ok(Some(found));
+        }
+
+        let Some(last) = self.last_uncopied else {
+            return Ok(None);
+        };
+        let older = Indexes { ledger }.places_of(signature, Slot::ZERO..=last)?;
+        ledger.transaction_among(&older, signature, on_fork)
     }
 }

@@ -1,6 +1,6 @@
 //! Reads blocks from the ledger for a bulk sync peer, off the node's thread.
 
-use sundog_ledger::Ledger;
+use sundog_ledger::{Ledger, LedgerError};
 use sundog_turbine::sync::{Load, LoadTarget, Loaded, StoredBlock};
 use sundog_types::{
     Hash, Slot,
@@ -19,7 +19,6 @@ pub(crate) fn lowest(ledger: &Ledger) -> Slot {
 /// `unwritten` holds the rooted slots that the ledger has not marked as rooted yet. They include the root that we
 /// announce to peers.
 pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
-    let lowest = lowest(ledger);
     let stored = |slot, shreds| StoredBlock { slot, shreds };
     let (blocks, next) = match load.what {
         LoadTarget::Range { from, count, bytes_max } => match ledger.rooted_blocks(from, count, bytes_max, unwritten) {
@@ -27,6 +26,7 @@ pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
                 let blocks = range.blocks.into_iter().map(|block| stored(block.slot, block.shreds));
                 (blocks.collect(), range.next)
             }
+            Err(LedgerError::CleanedUp { .. }) => (Vec::new(), from),
             Err(error) => {
                 tracing::error!(%error, %from, "cannot read the blocks that a peer requested");
                 (Vec::new(), from)
@@ -47,7 +47,8 @@ pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
         id: load.id,
         blocks,
         next,
-        lowest,
+        // A purge may have overtaken the read.
+        lowest: lowest(ledger),
     }
 }
 

@@ -254,10 +254,7 @@ impl Node {
                     self.add_epochs(&bank);
                 }
             }
-            roots::Effect::Write { slot, batch } => {
-                self.storage
-                    .write_durably(batch, WritePurpose::Root(slot), &mut self.out)
-            }
+            roots::Effect::Write { slot, batch } => self.storage.write_root(slot, batch, &mut self.out),
             roots::Effect::Moved(root) => self.set_root(root),
         }
     }
@@ -273,7 +270,7 @@ impl Node {
 
         let bank = Arc::clone(self.bank_forks().root_bank());
         bank.squash();
-        self.storage.purge(&rooted, &self.roots.unwritten, &mut self.out);
+        self.storage.purge(&rooted, &mut self.out);
 
         self.prune_ledger_replay();
         self.produce(Produce::Pruned);

@@ -7,7 +7,7 @@ use crate::{ports::Effect, replay::bank_forks::BankForks};
 use retention::RetainedBlocks;
 use shred_buffer::ShredBuffer;
 use std::{collections::BTreeMap, sync::Arc};
-use sundog_ledger::{FrozenBlock, Ledger};
+use sundog_ledger::{FrozenBlock, Ledger, LedgerError};
 use sundog_types::{
     Effects, Now, Slot,
     shred::{Shred, Signed},
@@ -43,6 +43,8 @@ pub(crate) enum WritePurpose {
 pub(crate) struct Storage {
     pub(crate) ledger: Ledger,
     pub(crate) retention: RetainedBlocks,
+    /// The newest mark that was sent to the ledger, which may not have stored it yet.
+    available_from: Slot,
     purge_rows: usize,
     has_logged_purge: bool,
     pub(crate) ids: Ids,
@@ -56,8 +58,11 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
-    pub(crate) fn new(retention: RetainedBlocks, purge_rows: usize, ledger: Ledger) -> Self {
-        Self {
+    /// Cleans up what is beyond the retention at once, since the limits may be smaller than at the last start.
+    pub(crate) fn new(retention: RetainedBlocks, purge_rows: usize, ledger: Ledger) -> Result<Self, LedgerError> {
+        ledger.clean_up_below(retention.from())?;
+        Ok(Self {
+            available_from: ledger.available_from()?,
             ledger,
             retention,
             purge_rows,
@@ -67,7 +72,18 @@ impl Storage {
             awaited: BTreeMap::new(),
             unsaved_votes: None,
             unwritten_blocks: Vec::new(),
+        })
+    }
+
+    /// Writes the bank of a new root, and with it cleans up the blocks beyond the retention. So the first available
+    /// slot rises durably without a flush of its own, and never passes the blocks that a restarted node replays.
+    pub(crate) fn write_root(&mut self, root: Slot, mut batch: Batch, out: &mut Effects<Effect>) {
+        let retained = self.retention.from().min(root);
+        if retained > self.available_from {
+            self.available_from = retained;
+            sundog_ledger::put_available_from(&mut batch, retained);
         }
+        self.write_durably(batch, WritePurpose::Root(root), out);
     }
 
     pub(crate) fn write_durably(&mut self, batch: Batch, purpose: WritePurpose, out: &mut Effects<Effect>) {
@@ -105,19 +121,13 @@ impl Storage {
         }
     }
 
-    /// Counts newly rooted blocks, and purges those beyond the retention. `unwritten` are the roots above the bank on
-    /// disk. They always stay, because a restarted node replays them.
-    pub(crate) fn purge(&mut self, rooted: &[Slot], unwritten: &[Slot], out: &mut Effects<Effect>) {
+    /// Counts newly rooted blocks, and removes some rows of those that are cleaned up.
+    pub(crate) fn purge(&mut self, rooted: &[Slot], out: &mut Effects<Effect>) {
         let counted = self.retention.root(rooted, &self.ledger);
-        let mut below = self.retention.from();
-        if let Some(first_unwritten) = unwritten.first() {
-            below = below.min(*first_unwritten);
-        }
-
-        match counted.and_then(|()| self.ledger.purge(below, self.purge_rows)) {
+        match counted.and_then(|()| self.ledger.purge(self.purge_rows)) {
             Ok(batch) if batch.is_empty() => {}
             Ok(batch) => {
-                self.log_purge(below);
+                self.log_purge(self.available_from);
                 out.push(Effect::Write { batch, durable: None });
             }
             Err(error) => tracing::error!(%error, "cannot purge old blocks"),

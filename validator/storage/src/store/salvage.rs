@@ -60,8 +60,9 @@ impl Salvage {
     /// If the disk fails. Running it again finishes the job.
     pub fn repair(self, through: Option<Slot>) -> anyhow::Result<BTreeSet<Slot>> {
         let ledger = Ledger::new(self.store());
+        ledger.clean_up_below(through.map_or(Slot::ZERO, Slot::next))?;
         loop {
-            let purge = ledger.purge(through.map_or(Slot::ZERO, Slot::next), PURGE_ROWS)?;
+            let purge = ledger.purge(PURGE_ROWS)?;
             if purge.is_empty() {
                 break;
             }

@@ -80,6 +80,8 @@ fn absence(forks: &Forks<'_>, slot: Slot) -> Result<Absence, LedgerError> {
     Ok(match forks.ledger.slot_meta(slot)? {
         Some(meta) if meta.dead => Absence::Dead,
         _ if Some(slot) < forks.ledger.lowest_slot()? => Absence::Purged,
+        // A node stores a block's results after its metadata.
+        Some(meta) if meta.executed() => Absence::Incomplete,
         _ if slot < forks.view.confirmed.slot() => Absence::Skipped,
         Some(_) => Absence::Incomplete,
         None if slot > forks.view.clock_slot => Absence::Future,

@@ -266,9 +266,12 @@ impl Feed {
             let block = if let Some(known) = known {
                 IndexedBlock { standing, ..known }
             } else {
-                let transactions = forks.ledger.transactions(slot)?;
-                *read += BLOCK_READ_COST + transactions.len();
-                IndexedBlock::new(&meta, standing, &transactions)
+                // Its results may not be written yet.
+                let Some(block) = forks.ledger.block(slot)? else {
+                    continue;
+                };
+                *read += BLOCK_READ_COST + block.transactions.len();
+                IndexedBlock::new(&block.meta, standing, &block.transactions)
             };
             if !block.all.is_empty() {
                 self.blocks.insert(slot, block);

@@ -37,7 +37,7 @@ use sundog_reports::{
 };
 use sundog_rpc::{Commitment, Expired, cheater::Cheater as _, decode, fork::Presence};
 use sundog_server::dashboard::{Lookup, Site, decode_with};
-use sundog_types::{RpcSlot, lock};
+use sundog_types::{RpcSlot, Slot, lock};
 
 /// A node's dashboard with its explorer.
 pub struct Explorer {
@@ -71,7 +71,11 @@ impl Explorer {
                 let bank = BankFacts::numbered(bank_at(view, lookup.commitment));
                 holdings::describe(&bank, address).map(|page| page.to_json())
             }
-            _ => return self.describe_from_ledger(view, lookup).map_err(unreadable),
+            _ => {
+                let ledger = &self.chain.ledger_history().ledger;
+                let page = ledger.read_from(Slot::ZERO, |_| self.describe_from_ledger(view, lookup));
+                return page.map_err(unreadable);
+            }
         };
         page.map(Some).map_err(too_slow)
     }

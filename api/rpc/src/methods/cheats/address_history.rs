@@ -5,7 +5,7 @@
 
 use super::{cheater, take_address};
 use crate::{
-    Chain, Commitment, History, RpcError,
+    Chain, Commitment, HistoryReader, RpcError,
     encoding::{
         tokens::token_account,
         transactions::{Shape, encode_transaction},
@@ -122,7 +122,7 @@ impl<T: Ord> Bounds<T> {
 
 /// Collects one page from the histories of one or more addresses.
 struct Search<'a> {
-    history: &'a dyn History,
+    history: &'a HistoryReader<'a>,
     at_least: Commitment,
     is_ascending: bool,
     limit: usize,
@@ -137,7 +137,7 @@ struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    fn new(history: &'a dyn History, config: &Config, filters: Filters, limit: usize) -> Result<Self, RpcError> {
+    fn new(history: &'a HistoryReader<'a>, config: &Config, filters: Filters, limit: usize) -> Result<Self, RpcError> {
         let is_ascending = config.sort_order == Some(Order::Asc);
         let locate = |signature: Option<&String>| signature.map(|text| position_of(history, text)).transpose();
         let named = filters.signature.unwrap_or_default();
@@ -201,10 +201,10 @@ impl<'a> Search<'a> {
         &mut self,
         address: &Pubkey,
         mut window: Window,
-        mut visit: impl FnMut(&mut Self, AddressRecord) -> bool,
+        mut visit: impl FnMut(&mut Self, AddressRecord) -> Result<bool, RpcError>,
     ) -> Result<(), RpcError> {
         loop {
-            let records = self.history.signatures_of(address, &window, self.at_least);
+            let records = self.history.signatures_of(address, &window, self.at_least)?;
             let is_last = records.len() < window.limit;
             self.scanned += records.len().max(1);
             if self.scanned > SCANNED_MAX {
@@ -221,20 +221,29 @@ impl<'a> Search<'a> {
                 ledger::Order::OldestFirst => window.after = reached,
             }
             window.limit = SIGNATURES_MAX.min(2 * window.limit);
-            if !records.into_iter().all(|record| visit(self, record)) || is_last {
+            for record in records {
+                if !visit(self, record)? {
+                    return Ok(());
+                }
+            }
+            if is_last {
                 return Ok(());
             }
         }
     }
 
     /// Adds an address's transactions that pass the filters and `is_wanted`.
-    fn collect(&mut self, address: &Pubkey, is_wanted: impl Fn(&AddressRecord) -> bool) -> Result<(), RpcError> {
+    fn collect(
+        &mut self,
+        address: &Pubkey,
+        is_wanted: impl Fn(&AddressRecord) -> Result<bool, RpcError>,
+    ) -> Result<(), RpcError> {
         self.scan(address, self.window(), |search, record| {
             let position = (record.slot.get(), record.index);
-            if search.passes(&record, position) && is_wanted(&record) {
+            if search.passes(&record, position) && is_wanted(&record)? {
                 search.page.insert(position, record);
             }
-            !search.has_reached_the_end(position)
+            Ok(!search.has_reached_the_end(position))
         })
     }
 
@@ -286,7 +295,7 @@ impl<'a> Search<'a> {
             ..Window::default()
         };
         self.scan(owner, everything, |_, record| {
-            if let Some(found) = history.transaction(&record.signature) {
+            if let Some(found) = history.transaction(&record.signature, Commitment::Processed)? {
                 let owned = found
                     .record
                     .meta
@@ -295,13 +304,12 @@ impl<'a> Search<'a> {
                     .filter(|balance| balance.owner == *owner);
                 accounts.extend(owned.filter_map(|balance| found.record.addresses().nth(balance.account_index.into())));
             }
-            true
+            Ok(true)
         })?;
         for account in accounts {
             self.collect(&account, |record| {
-                history
-                    .transaction(&record.signature)
-                    .is_some_and(|found| moves_tokens(&found.record, owner, which))
+                let found = history.transaction(&record.signature, Commitment::Processed)?;
+                Ok(found.is_some_and(|found| moves_tokens(&found.record, owner, which)))
             })?;
         }
         Ok(())
@@ -321,7 +329,7 @@ fn moves_tokens(executed: &ExecutedTransaction, owner: &Pubkey, which: TokenAcco
 }
 
 /// The position of a signature, or the one in a cursor of the form `SLOT:INDEX`, which RPC providers use.
-fn position_of(history: &dyn History, text: &str) -> Result<Position, RpcError> {
+fn position_of(history: &HistoryReader<'_>, text: &str) -> Result<Position, RpcError> {
     if let Some((Ok(slot), Ok(index))) = text.split_once(':').map(|(slot, index)| (slot.parse(), index.parse())) {
         return Ok((slot, index));
     }
@@ -333,7 +341,7 @@ fn position_of(history: &dyn History, text: &str) -> Result<Position, RpcError> 
         )
     };
     history
-        .transaction(&signature)
+        .transaction(&signature, Commitment::Processed)?
         .map(|found| (found.slot.get(), found.index))
         .ok_or_else(not_found)
 }
@@ -365,9 +373,10 @@ pub(in crate::methods) fn get_transactions_for_address(
 
     let filters = config.filters.take().unwrap_or_default();
     let token_accounts = filters.token_accounts.filter(|which| *which != TokenAccounts::None);
-    let mut search = Search::new(chain.history(), &config, filters, limit)?;
+    let history = chain.history();
+    let mut search = Search::new(&history, &config, filters, limit)?;
     bank_at(chain, search.at_least, config.min_context_slot)?;
-    search.collect(&address, |_| true)?;
+    search.collect(&address, |_| Ok(true))?;
     if let Some(which) = token_accounts {
         search.collect_tokens(chain, &address, which)?;
     }
@@ -378,7 +387,9 @@ pub(in crate::methods) fn get_transactions_for_address(
     }
     let cursor = page.get(limit - 1).map(|last| last.signature.to_string());
     text.raw(r#"{"data":"#)?;
-    text.list(page, |text, record| write_entry(chain, record, shape.as_ref(), text))?;
+    text.list(page, |text, record| {
+        write_entry(chain, &history, record, shape.as_ref(), text)
+    })?;
     text.raw(r#","paginationToken":"#)?;
     text.json(&cursor)?;
     text.raw("}")
@@ -387,6 +398,7 @@ pub(in crate::methods) fn get_transactions_for_address(
 /// Writes a transaction in the given shape, or else its signature and status.
 fn write_entry(
     chain: &dyn Chain,
+    history: &HistoryReader<'_>,
     record: &AddressRecord,
     shape: Option<&Shape>,
     text: &mut Writer,
@@ -395,15 +407,15 @@ fn write_entry(
     text.fields(&json!({"slot": record.slot.get(), "transactionIndex": record.index, "blockTime": record.block_time}))?;
     text.raw(",")?;
     if let Some(shape) = shape {
-        let purged = || RpcError::internal("The ledger was purged during the search; retry");
-        let found = chain.history().transaction(&record.signature).ok_or_else(purged)?;
+        let found = history.transaction(&record.signature, Commitment::Processed)?;
+        let found = found.ok_or_else(|| history.missing(record.slot))?;
         text.fields(&encode_transaction(chain, &found.record, shape)?)?;
     } else {
         text.fields(&json!({
             "signature": record.signature.to_string(),
             "err": record.err,
             "memo": record.memo,
-            "confirmationStatus": chain.history().commitment(record.slot).map(TransactionConfirmationStatus::from),
+            "confirmationStatus": history.commitment_of_found(record.slot).map(TransactionConfirmationStatus::from),
         }))?;
     }
     text.raw("}")
@@ -412,9 +424,10 @@ fn write_entry(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::History;
     use serde_json::Value;
     use std::ops::RangeInclusive;
-    use sundog_ledger::{Block, Located};
+    use sundog_ledger::{Block, LedgerError, Located};
     use sundog_types::Signature;
 
     /// A history of so many transactions, numbered from 0, two in each slot. The number is also the signature.
@@ -425,25 +438,31 @@ mod tests {
     }
 
     impl History for Numbered {
-        fn commitment(&self, _: Slot) -> Option<Commitment> {
+        fn finalized(&self) -> Slot {
+            Slot::new(self.0 / 2)
+        }
+        fn commitment(&self, slot: Slot) -> Result<Option<Commitment>, LedgerError> {
+            Ok(self.commitment_of_found(slot))
+        }
+        fn commitment_of_found(&self, _: Slot) -> Option<Commitment> {
             Some(Commitment::Finalized)
         }
-        fn block(&self, _: Slot) -> Option<Block> {
-            None
+        fn block(&self, _: Slot) -> Result<Option<Block>, LedgerError> {
+            Ok(None)
         }
-        fn block_time(&self, _: Slot) -> Option<i64> {
-            None
+        fn block_time(&self, _: Slot) -> Result<Option<i64>, LedgerError> {
+            Ok(None)
         }
-        fn slots(&self, _: RangeInclusive<u64>, _: Commitment, _: usize) -> Vec<Slot> {
-            Vec::new()
+        fn slots(&self, _: RangeInclusive<u64>, _: Commitment, _: usize) -> Result<Vec<Slot>, LedgerError> {
+            Ok(Vec::new())
         }
-        fn first_available(&self) -> Slot {
-            Slot::ZERO
+        fn first_available(&self) -> Result<Slot, LedgerError> {
+            Ok(Slot::ZERO)
         }
-        fn transaction(&self, _: &Signature) -> Option<Located> {
-            None
+        fn transaction(&self, _: &Signature) -> Result<Option<Located>, LedgerError> {
+            Ok(None)
         }
-        fn signatures_of(&self, _: &Pubkey, window: &Window, _: Commitment) -> Vec<AddressRecord> {
+        fn signatures_of(&self, _: &Pubkey, window: &Window, _: Commitment) -> Result<Vec<AddressRecord>, LedgerError> {
             let record = |number: u64| {
                 let mut signature = [0; 64];
                 signature[..8].copy_from_slice(&number.to_le_bytes());
@@ -462,20 +481,21 @@ mod tests {
                 .after
                 .map_or(0, |(slot, index)| position((slot, index.saturating_add(1))));
             let numbers = first..window.before.map_or(self.0, position).min(self.0);
-            match window.order {
+            Ok(match window.order {
                 ledger::Order::NewestFirst => numbers.rev().take(window.limit).map(record).collect(),
                 ledger::Order::OldestFirst => numbers.take(window.limit).map(record).collect(),
-            }
+            })
         }
     }
 
     /// The numbers on a page of three, lowest first.
     fn page(transactions: u64, config: Value) -> Result<Vec<u64>, i64> {
         let mut config: Config = serde_json::from_value(config).expect("a configuration");
-        let (history, filters) = (Numbered(transactions), config.filters.take().unwrap_or_default());
+        let history = HistoryReader::new(Numbered(transactions));
+        let filters = config.filters.take().unwrap_or_default();
         let mut search = Search::new(&history, &config, filters, 3).map_err(|error| error.code)?;
         search
-            .collect(&Pubkey::default(), |_| true)
+            .collect(&Pubkey::default(), |_| Ok(true))
             .map_err(|error| error.code)?;
         Ok(search.page.values().map(|record| number(&record.signature)).collect())
     }
@@ -519,8 +539,9 @@ mod tests {
             json!({"sortOrder": "asc", "paginationToken": "400000:1"}),
         ] {
             let config: Config = serde_json::from_value(config).expect("a configuration");
-            let mut search = Search::new(&Numbered(1_000_000), &config, Filters::default(), 3).expect("a search");
-            search.collect(&Pubkey::default(), |_| true).expect("a page");
+            let history = HistoryReader::new(Numbered(1_000_000));
+            let mut search = Search::new(&history, &config, Filters::default(), 3).expect("a search");
+            search.collect(&Pubkey::default(), |_| Ok(true)).expect("a page");
             assert_eq!((search.page.len(), search.scanned), (3, 4));
         }
     }

@@ -90,7 +90,7 @@ pub(in crate::methods) fn get_transaction_profile(
     let key: String = params.take(0)?;
     let config: Config = params.config(1)?;
     let profile = match key.parse() {
-        Ok(signature) => landed(chain, profiles, &signature),
+        Ok(signature) => landed(chain, profiles, &signature)?,
         Err(_) if is_uuid(&key) => profiles.simulated(&key.to_ascii_lowercase()),
         Err(_) => {
             return Err(RpcError::invalid_params(
@@ -119,11 +119,9 @@ pub(in crate::methods) fn get_profile_results_by_tag(
     let tag: String = params.take(0)?;
     let config: Config = params.config(1)?;
     let mut found = profiles.tagged(&tag);
-    found.extend(
-        tag.parse()
-            .ok()
-            .and_then(|signature| landed(chain, profiles, &signature)),
-    );
+    if let Ok(signature) = tag.parse() {
+        found.extend(landed(chain, profiles, &signature)?);
+    }
     let bank = chain.bank(newest(chain));
     write_with_context(chain, bank.slot().get(), text, |text| {
         if found.is_empty() {
@@ -141,12 +139,9 @@ fn is_uuid(text: &str) -> bool {
 }
 
 /// The profile of a transaction that is in a block.
-fn landed(chain: &dyn Chain, profiles: &Profiles, signature: &Signature) -> Option<Arc<Profile>> {
-    let located = chain.history().transaction(signature)?;
-    Some(Arc::new(Profile::of_landed(
-        &located,
-        profiles.sent(signature).as_deref(),
-    )))
+fn landed(chain: &dyn Chain, profiles: &Profiles, signature: &Signature) -> Result<Option<Arc<Profile>>, RpcError> {
+    let located = chain.history().transaction(signature, crate::Commitment::Processed)?;
+    Ok(located.map(|located| Arc::new(Profile::of_landed(&located, profiles.sent(signature).as_deref()))))
 }
 
 /// Writes profiles one account at a time, so that the response's budget counts them.

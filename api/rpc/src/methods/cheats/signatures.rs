@@ -32,17 +32,22 @@ pub(in crate::methods) fn get_local_signatures(
     let limit = params.take::<Option<usize>>(0)?.unwrap_or(DEFAULT_LIMIT);
     let tip = chain.bank(newest(chain)).slot();
     let history = chain.history();
-    let mut next = Some(tip);
-    let blocks = std::iter::from_fn(|| {
-        let block = history.block(next?)?;
-        next = Some(block.meta.parent).filter(|parent| *parent < block.slot);
-        Some(block)
-    });
-    let recent = blocks
-        .take(BLOCKS_MAX)
-        .flat_map(|block| block.transactions.into_iter().rev());
+    let mut recent = Vec::new();
+    let mut slot = tip;
+    for _ in 0..BLOCKS_MAX {
+        let Some(block) = history.stored_block(slot)? else {
+            break;
+        };
+        let from_clients = block.transactions.into_iter().rev().filter(is_from_client);
+        recent.extend(from_clients.take(limit - recent.len()));
+        if recent.len() == limit || block.meta.parent >= slot {
+            break;
+        }
+        slot = block.meta.parent;
+    }
+
     write_with_context(chain, tip.get(), text, |text| {
-        text.list(recent.filter(is_from_client).take(limit), |text, executed| {
+        text.list(recent, |text, executed| {
             text.json(&RpcLogsResponse {
                 signature: executed.signature().to_string(),
                 err: executed.meta.status.err().map(Into::into),

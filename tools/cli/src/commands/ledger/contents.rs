@@ -72,7 +72,14 @@ pub(crate) fn list(args: &ListArgs) -> anyhow::Result<()> {
         say("      slot     parent  state     transactions  bank hash");
     }
     while let Some((slot, meta)) = ledger.slots(from, to, 1)?.pop() {
-        let (transactions, mut facts) = (ledger.transactions(slot)?.len(), block_facts(slot, &meta));
+        let block = ledger.block(slot)?;
+        // A kill can come between a block's metadata and its results. The node replays that block at its next start.
+        if block.is_none() && !meta.dead {
+            from = slot.next();
+            continue;
+        }
+        let transactions = block.map_or(0, |block| block.transactions.len());
+        let mut facts = block_facts(slot, &meta);
         facts["transactions"] = transactions.into();
         if args.stopped.json {
             say(facts);

@@ -169,7 +169,7 @@ fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
         blockhash: bank.last_blockhash(),
         bank_hash: Some(stated),
     });
-    // A node removes old shreds first, so blocks below the first shred were on their way out.
+    // Earlier releases removed old shreds before they marked anything, so blocks below the first shred were on their way out.
     let first_shred = ledger.shred_slots(Slot::ZERO, 1)?.pop().unwrap_or(Slot::new(u64::MAX));
     let is_cut = ledger
         .data_shred(first_shred, sundog_types::ShredIndex::ZERO)

@@ -1,5 +1,5 @@
 use crate::{
-    Effect, Retention,
+    Retention,
     roots::{WRITE_AFTER_TRANSACTIONS, WRITE_EVERY},
     storage::retention::RetainedBlocks,
     test_harness::TestHarness,
@@ -59,33 +59,31 @@ fn a_clean_shutdown_writes_the_newest_root() {
 }
 
 #[test]
-fn blocks_above_the_bank_on_disk_are_never_purged() {
+fn a_block_is_durably_cleaned_up_before_any_row_of_it_goes_and_never_above_the_bank_on_disk() {
     let (mut harness, root) = with_unwritten_roots();
-    let node = &mut harness.node;
     let bounds = Retention {
         slots: 1,
         ..Retention::default()
     };
-    node.storage.retention = RetainedBlocks::new(bounds, node.ledger(), root).expect("memory");
-    node.storage.purge(&[root], &node.roots.unwritten, &mut node.out);
-    let [Effect::Write { batch, .. }] = &node.out[..] else {
-        panic!("older blocks go")
-    };
+    let ledger = harness.node.ledger().clone();
+    harness.node.storage.retention = RetainedBlocks::new(bounds, &ledger, root).expect("memory");
 
-    let first = node
-        .roots
-        .unwritten
-        .first()
-        .expect("some are unwritten")
-        .get()
-        .to_be_bytes();
-    let removed = batch.writes.iter().filter_map(|write| match write {
-        Write::Delete(space, key) => Some((*space, key)),
-        Write::Put(..) => None,
+    // The retention alone removes nothing.
+    harness.node.storage.purge(&[], &mut harness.node.out);
+    assert!(harness.node.out.is_empty());
+
+    let stored_root = ledger.root().expect("memory");
+    harness.run_until(|node| node.ledger().root().expect("memory") > stored_root);
+    harness.store.crash();
+    let first = ledger.available_from().expect("memory");
+    assert!(first >= root.saturating_sub(1) && Some(first) <= ledger.root().expect("memory"));
+
+    let purge = ledger.purge(usize::MAX).expect("memory");
+    let removed_shreds = purge.writes.iter().filter_map(|write| match write {
+        Write::Delete(Space::FecSets, key) => Some(key[..8].to_vec()),
+        _ => None,
     });
-    let shreds = removed.filter(|(space, _)| *space == Space::FecSets);
-    let newest = shreds.map(|(_, key)| key[..8].to_vec()).max().expect("shreds go");
-    assert!(newest < first.to_vec());
+    assert!(removed_shreds.max().expect("shreds go") < first.get().to_be_bytes().to_vec());
 }
 
 #[test]

@@ -2,12 +2,7 @@
 
 use super::engine;
 use crate::{
-    block_engine::BlockEngine,
-    chain::Chain,
-    commitment::Commitment,
-    error::{Expired, RpcError},
-    methods::clock,
-    params::Params,
+    block_engine::BlockEngine, chain::Chain, commitment::Commitment, error::RpcError, methods::clock, params::Params,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -29,11 +24,11 @@ pub(crate) fn get_tip_accounts(chain: &dyn Chain, mut params: Params) -> Result<
 }
 
 /// `GET /api/v1/bundles/tip_floor`. It is read from confirmed blocks, so every node gives the same numbers.
-pub(crate) fn tip_floor(chain: &dyn Chain) -> Result<Option<Value>, Expired> {
+pub(crate) fn tip_floor(chain: &dyn Chain) -> Result<Option<Value>, RpcError> {
     let Some(engine) = chain.block_engine() else {
         return Ok(None);
     };
-    let mut tips = landed_tips(chain, engine);
+    let mut tips = landed_tips(chain, engine)?;
     if tips.is_empty() {
         tips.push(engine.tip_lamports_min());
     }
@@ -44,21 +39,21 @@ pub(crate) fn tip_floor(chain: &dyn Chain) -> Result<Option<Value>, Expired> {
 }
 
 /// The latest tips, oldest first.
-fn landed_tips(chain: &dyn Chain, engine: &dyn BlockEngine) -> Vec<u64> {
+fn landed_tips(chain: &dyn Chain, engine: &dyn BlockEngine) -> Result<Vec<u64>, RpcError> {
     let window = Window {
         limit: TIPS_MAX,
         ..Window::default()
     };
     let mut signatures = BTreeMap::new();
     for account in engine.tip_accounts() {
-        for record in chain.history().signatures_of(account, &window, Commitment::Confirmed) {
+        for record in chain.history().signatures_of(account, &window, Commitment::Confirmed)? {
             signatures.insert((record.slot, record.index), record.signature);
         }
     }
 
     let mut tips = Vec::new();
     for signature in signatures.values().skip(signatures.len().saturating_sub(TIPS_MAX)) {
-        let Some(found) = chain.history().transaction(signature) else {
+        let Some(found) = chain.history().transaction(signature, Commitment::Confirmed)? else {
             continue;
         };
         let tip = engine.tip_of(&found.record.transaction, &found.record.meta);
@@ -66,7 +61,7 @@ fn landed_tips(chain: &dyn Chain, engine: &dyn BlockEngine) -> Vec<u64> {
             tips.push(tip);
         }
     }
-    tips
+    Ok(tips)
 }
 
 fn summarize(tips: &[u64], unix_seconds: i64) -> Value {

@@ -1,5 +1,7 @@
 //! Blocks whose results refer to their shreds give the same answers as blocks that are stored standalone.
 
+mod removals;
+
 use crate::*;
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -171,6 +173,14 @@ impl Fixture {
             .count()
     }
 
+    fn purge(&self, below: u64) {
+        self.ledger.clean_up_below(Slot::new(below)).unwrap();
+        let batches = std::iter::repeat_with(|| self.ledger.purge(100).unwrap());
+        batches
+            .take_while(|batch| !batch.is_empty())
+            .for_each(|batch| self.commit(&batch));
+    }
+
     fn history(&self, of: &Pubkey, before: Option<u32>, until: Option<u32>, limit: usize) -> Vec<AddressRecord> {
         let page = Page {
             before: before.map(signature),
@@ -263,10 +273,7 @@ fn busy_blocks_fill_a_run_sooner_and_a_run_is_purged_with_its_last_slot() {
     assert_eq!((fixture.root_and_merge(3), fixture.root_and_merge(9)), (0, 2));
     assert_eq!(fixture.index_rows(), 4 * 1_024, "a row for each bucket");
     let purge = |below| {
-        let batches = std::iter::repeat_with(|| fixture.ledger.purge(Slot::new(below), 100).unwrap());
-        batches
-            .take_while(|batch| !batch.is_empty())
-            .for_each(|batch| fixture.commit(&batch));
+        fixture.purge(below);
         (1..=9)
             .filter(|slot| {
                 fixture
@@ -559,7 +566,7 @@ proptest! {
             prop_assert!(rooted.count() <= 2 * (capacity + 768));
         }
 
-        let find = |signature, depth| rooted.find(&fixture.ledger, &signature, depth, &is_on_fork).unwrap();
+        let find = |signature, depth| rooted.candidates(&signature, depth).find(&fixture.ledger, &is_on_fork).unwrap();
         for expected in all {
             prop_assert_eq!(find(expected.record.signature(), Depth::All), Some(expected.clone()));
         }
@@ -598,7 +605,7 @@ fn an_upload_stores_its_buffer_whole_once_in_each_window_and_every_kept_block_re
         .sum();
     assert!(stored < 600_000, "{stored} bytes, where whole copies take 18 MB");
 
-    fixture.commit(&fixture.ledger.purge(Slot::new(300), usize::MAX).unwrap());
+    fixture.purge(300);
     for block in blocks[299..].iter().step_by(7) {
         let (_, details) = fixture.ledger.whole_block(block.slot).unwrap().unwrap();
         assert_eq!(details.writes, block.details.writes);
@@ -619,6 +626,6 @@ fn an_upload_stores_its_buffer_whole_once_in_each_window_and_every_kept_block_re
     fixture.commit(&fixture.ledger.block_batch(&blocks[599]).unwrap());
     assert!(fixture.ledger.whole_block(Slot::new(600)).unwrap().is_some());
 
-    fixture.commit(&fixture.ledger.purge(Slot::new(768), usize::MAX).unwrap());
+    fixture.purge(768);
     assert_eq!(fixture.store.len(Space::Slots), 0);
 }

@@ -37,7 +37,7 @@ fn fixtures() -> Vec<Fixture> {
             });
         }
     }
-    assert!(fixtures.len() >= 10, "only {} recordings were found", fixtures.len());
+    assert!(fixtures.len() >= 12, "only {} recordings were found", fixtures.len());
     fixtures
 }
 

@@ -487,6 +487,45 @@ fn restores_the_save_of_bbde850d(mut localnet: Localnet, facts_file: &str) {
     localnet.down();
 }
 
+#[test]
+fn the_tower_localnet_that_340f70ca_wrote_opens_whole() {
+    opens_with_its_indexes("localnet");
+}
+
+#[test]
+fn the_alpenglow_localnet_that_340f70ca_wrote_opens_whole() {
+    opens_with_its_indexes("alpenglow");
+}
+
+#[test]
+fn the_localnet_with_cheatcodes_that_340f70ca_wrote_opens_whole() {
+    opens_with_its_indexes("cheats");
+}
+
+/// Ledger format 6 added the index of the accounts. It has no mark of the first available block, which a start adds.
+fn opens_with_its_indexes(name: &str) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = open("340f70ca", name, directory.path());
+    assert_eq!(localnet.call(0, "getFirstAvailableBlock", &json!([])), Some(json!(0)));
+
+    let system_program = "11111111111111111111111111111111";
+    let found = localnet.call(
+        0,
+        "getProgramAccounts",
+        &json!([system_program, {"encoding": "base64"}]),
+    );
+    let found = found.expect("a response").to_string();
+    let wrote = facts("340f70ca", &format!("{name}.json"));
+    for address in wrote["balances"].as_object().expect("by address").keys() {
+        assert!(found.contains(address), "the search lacks {address}");
+    }
+
+    localnet.down();
+    let ledger = localnet.ledger(0).display().to_string();
+    let ended = run(&["ledger", "verify", &ledger].map(str::to_owned));
+    assert!(ended.status.success(), "{}{}", ended.stdout, ended.stderr);
+}
+
 /// The arguments of a process, with a space after each flag and each value.
 fn command_line(pid: &Value) -> String {
     // A slim Linux image has no `ps`, and macOS has no /proc.

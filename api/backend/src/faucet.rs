@@ -4,6 +4,7 @@
 //! a repeated request takes another recent blockhash. Once all of those are used, we add a compute budget instruction
 //! to make the transaction unique.
 
+use crate::bank_facts::read;
 use crate::node::NodeHandle;
 use solana_account::ReadableAccount as _;
 use solana_keypair::Keypair;
@@ -57,7 +58,8 @@ impl Faucet {
                 "The faucet pays at most {sol} SOL at a time; ask for less"
             )));
         }
-        check_funds(bank, &self.keypair.pubkey(), lamports)
+        read(bank, |bank| check_funds(bank, &self.keypair.pubkey(), lamports))
+            .map_err(|expired| AirdropRefusal::Refused(expired.to_string()))?
     }
 
     /// Signs and submits a transfer. It uses the client's `blockhash` if that is still valid.

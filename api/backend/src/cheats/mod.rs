@@ -6,6 +6,7 @@
 pub(crate) mod imports;
 pub(crate) mod network_reset;
 
+use crate::bank_facts::read;
 use crate::{faucet::Faucet, handles::policies::Policies, node::NodeHandle, view::bank_at};
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
@@ -65,7 +66,7 @@ impl CheatSender {
         // A dry run refuses invalid cheats before anything is sent.
         let bank = Arc::clone(&self.node.view().processed);
         let whole = Payload::Apply(cheats);
-        sundog_cheats::plan(&bank.cheat_state(), &whole)?;
+        read(&bank, |bank| sundog_cheats::plan(&bank.cheat_state(), &whole))??;
         let Payload::Apply(cheats) = whole else {
             unreachable!("it was made above")
         };
@@ -81,7 +82,8 @@ impl CheatSender {
                 .expect("8 of 32 bytes"),
         );
         let (parts, last) = Payload::compressed(cheats, sender)?;
-        check_fees(&bank, &bank.cheat_authority().unwrap_or_default(), parts.len() + 1)?;
+        let authority = bank.cheat_authority().unwrap_or_default();
+        read(&bank, |bank| check_fees(bank, &authority, parts.len() + 1))??;
         drop(bank);
 
         let upload = (!parts.is_empty()).then(|| lock(&self.upload));

@@ -6,6 +6,7 @@
 //! - With `skipSigVerify`, the cheat authority *impersonates* missing signers by signing in their place. That can change
 //!   the transaction's signature, and only this node also finds it under the original one.
 
+use crate::bank_facts::read;
 use crate::{cheats::CheatSender, node::NodeHandle};
 use indexmap::IndexMap;
 use solana_account::ReadableAccount as _;
@@ -166,7 +167,9 @@ impl Landing for ClientLanding {
         // Impersonating a validator or a vote could break consensus.
         let bank = Arc::clone(&self.node.view().processed);
         for signer in &signers {
-            if sundog_cheats::is_protected(&bank.cheat_state(), signer, None) {
+            if read(&bank, |bank| {
+                sundog_cheats::is_protected(&bank.cheat_state(), signer, None)
+            })? {
                 return Err(sundog_cheats::Refusal::Protected(*signer).into());
             }
         }

@@ -12,6 +12,7 @@
 
 pub mod program;
 pub mod programs;
+pub mod results;
 pub mod run;
 
 use std::path::{Path, PathBuf};

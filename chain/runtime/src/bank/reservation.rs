@@ -6,7 +6,14 @@ use super::{
     footprint::Footprint,
 };
 use crate::svm::{Cost, FastTransfer, TransactionView, cost};
+use crate::transaction;
+use solana_account::ReadableAccount as _;
+use solana_message::{
+    AddressLoader,
+    v0::{LoadedAddresses, MessageAddressTableLookup},
+};
 use solana_transaction::versioned::VersionedTransaction;
+use solana_transaction_error::{AddressLoaderError, TransactionError};
 use sundog_types::Pubkey;
 
 /// The most that a transaction can cost, and the accounts that it counts against.
@@ -27,6 +34,20 @@ impl Reservation<'_> {
             Written::Keys(keys) => Footprint::Transfer(keys).writes(),
             Written::InView(view) => Footprint::General(view).writes(),
         }
+    }
+}
+
+/// A bank's lookup tables, with the entries that cannot be used yet.
+#[derive(Clone, Copy)]
+struct WholeTables<'a>(&'a Bank);
+
+impl AddressLoader for WholeTables<'_> {
+    fn load_addresses(self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError> {
+        let pick = |lookup: &MessageAddressTableLookup| {
+            let table = self.0.state.account(&lookup.account_key).unwrap_or_default();
+            transaction::pick(table.data(), lookup, u64::MAX, &|_| true)
+        };
+        lookups.iter().map(pick).collect()
     }
 }
 
@@ -89,7 +110,14 @@ impl Bank {
 
     /// `None` if the transaction cannot be prepared. It is then refused when it is executed, and costs nothing.
     pub(super) fn general_reservation<'a>(&self, transaction: &'a VersionedTransaction) -> Option<Reservation<'a>> {
-        let view = self.sanitize(transaction).ok()?;
+        let view = match self.sanitize(transaction) {
+            // An earlier transaction of its batch may reveal the entry, by extending a table from an older chain.
+            Err(TransactionError::InvalidAddressLookupTableIndex) => {
+                TransactionView::new(transaction, WholeTables(self), &self.state.features.locks)
+            }
+            view => view,
+        };
+        let view = view.ok()?;
         Some(Reservation {
             cost: cost::before(&view, &self.state.features),
             written: Written::InView(view),

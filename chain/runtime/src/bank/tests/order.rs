@@ -257,6 +257,10 @@ fn a_lookup_sees_what_an_earlier_transaction_did_to_its_table() {
         let accounts = vec![AccountMeta::new(OTHER, false), AccountMeta::new(PAYERS[1], true)];
         let extend = Instruction::new_with_bincode(address_lookup_table::ID, &(2_u32, vec![PROGRAM]), accounts);
 
+        assert!(
+            bank.is_charged_to(&lookup, &address(111)),
+            "a leader reserves room for it"
+        );
         let batch = [lookup.clone(), by(1, &[extend], &bank), lookup];
         assert_eq!(
             statuses(&check(&bank, &batch, 64)),

@@ -45,7 +45,7 @@ pub(super) const ACTIONS: &[Action] = &[
     ("program moved to loader 4", 1, migrate),
     ("program retracted or deployed by loader 4", 2, toggle),
     ("program called", 14, call),
-    ("any address called", 8, call_any),
+    ("any address called", 16, call_any),
 ];
 
 fn write_buffer(scene: &mut Scene<'_>) -> Instructions {
@@ -157,7 +157,13 @@ fn call(scene: &mut Scene<'_>) -> Instructions {
 
 /// Nearly all of these fail, each for its own reason.
 fn call_any(scene: &mut Scene<'_>) -> Instructions {
-    let program = scene.any();
+    let program = if scene.rng.gen_bool(0.5) {
+        scene
+            .find(Kind::Scratch, |account| !system_program::check_id(account.owner()))?
+            .0
+    } else {
+        scene.any()
+    };
     let instruction = Command::Nothing.instruction(program, scene.payer, system_program::ID);
     (program != scene.payer).then(|| vec![instruction])
 }

@@ -5,7 +5,7 @@ use rand::{Rng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_instruction::{AccountMeta, Instruction};
-use solana_sdk_ids::sysvar;
+use solana_sdk_ids::{system_program, sysvar};
 use solana_system_interface::instruction::create_account;
 use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::{Hash, Pubkey};
@@ -99,7 +99,7 @@ impl<'a> Scene<'a> {
         candidates.find(|key| self.chain.account(key).is_none())
     }
 
-    /// Any address of the cast.
+    /// Any address of the cast, or the owner of its account.
     pub(super) fn any(&mut self) -> Pubkey {
         let is_focused = !self.cast.focus.is_empty() && self.rng.gen_bool(0.5);
         let choices = if is_focused {
@@ -107,7 +107,11 @@ impl<'a> Scene<'a> {
         } else {
             self.cast.all()
         };
-        self.one_of(&choices)
+        let key = self.one_of(&choices);
+        match self.chain.account(&key) {
+            Some(account) if *account.owner() != system_program::ID && self.rng.gen_bool(0.15) => *account.owner(),
+            _ => key,
+        }
     }
 
     /// Any address that may be written.

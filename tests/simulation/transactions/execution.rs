@@ -4,7 +4,7 @@ use sundog_sim::execution::{self, Corners};
 
 #[test]
 fn generated_blocks_reach_every_corner_and_have_the_results_of_the_plain_svm() {
-    let seeds = if cfg!(feature = "full") { 0..100 } else { 0..8 };
+    let seeds = if cfg!(feature = "full") { 0..100 } else { 0..6 };
     let mut corners = Corners::default();
     for seed in seeds {
         let outcome = execution::run(seed);

@@ -43,7 +43,7 @@ pub(super) const ACTIONS: &[Action] = &[
     ("program extended", 2, extend),
     ("program closed", 2, close),
     ("program moved to loader 4", 1, migrate),
-    ("program retracted or deployed by loader 4", 2, toggle),
+    ("program retracted or deployed by loader 4", 8, toggle),
     ("program called", 14, call),
     ("any address called", 16, call_any),
 ];

@@ -195,6 +195,24 @@ mod tests {
     }
 
     #[test]
+    fn a_range_that_begins_with_a_cleaned_up_block_is_refused_and_not_served_with_a_gap() {
+        let (ledger, ids) = ledger();
+        ledger.clean_up_below(Slot::new(7)).expect("memory");
+        let served = [6, 7].map(|from| {
+            let what = LoadTarget::Range {
+                from: Slot::new(from),
+                count: 2,
+                bytes_max: usize::MAX,
+            };
+            let Loaded { blocks, next, .. } = load(&ledger, &[], Load { id: 1, what });
+            (blocks.len(), next.get())
+        });
+        // A read that does not advance is answered with `NotHeld`.
+        assert_eq!(served, [(0, 6), (1, 9)]);
+        assert_eq!(served_count(&ledger, 6, ids[&6]), 0);
+    }
+
+    #[test]
     fn a_request_for_the_highest_slot_returns_nothing() {
         let (ledger, ids) = ledger();
         assert_eq!(served_count(&ledger, u64::MAX, ids[&6]), 0);

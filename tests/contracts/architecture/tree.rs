@@ -88,6 +88,11 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
         "chain/types chain/cheats chain/runtime validator/faults validator/reports",
     ),
     ("tools/sim", Io::No, "chain/ protocols node tools/scenario"),
+    (
+        "tools/answers",
+        Io::Yes,
+        "chain/ node devices api/rpc api/backend tools/sim",
+    ),
     ("tools/network", Io::No, "chain/types protocols validator/faults"),
     (
         "tools/terminal",

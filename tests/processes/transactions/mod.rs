@@ -1,5 +1,6 @@
-//! Transactions and RPC: preflight, runtime rules and overload.
+//! Transactions and RPC: preflight, runtime rules, overload and consistent responses.
 
+mod answers;
 mod preflight;
 mod rpc_overload;
 mod runtime_rules;

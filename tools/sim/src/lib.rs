@@ -45,12 +45,13 @@ mod world;
 
 pub use coverage::Coverage;
 pub use engine::Play;
+pub use invariants::panic_message;
 pub use network::{Network, Port};
 pub use participants::SHRED_VERSION;
 pub use recovery::Recovery;
 pub use world::{
     World,
-    config::{OnViolation, Setup, WorldConfig},
+    config::{OnViolation, Setup, WorldConfig, WrapStore},
     host::{Host, sync_fault::SyncFault},
     outcome::Outcome,
     stage::SimStage,

@@ -31,4 +31,4 @@ pub use outcome::{Finding, Rule, StressOutcome};
 pub use plan::Plan;
 pub use run::run;
 pub use shrink::shrink;
-pub use state_sync::offer_state;
+pub use state_sync::{offer_state, rejoin_if_stranded};

@@ -77,6 +77,7 @@ fn new_world(plan: &Plan) -> World {
         ledger_slots: plan.ledger_slots,
         purge_rows: None,
         run_blocks: None,
+        readers: None,
         separate_hosts: plan.separate_hosts,
         slot_hashing: Duration::from_millis(plan.hashing_ms),
         lamports_per_byte: plan.activates_gates().then_some(gates::LOWEST_RENT),

@@ -27,20 +27,9 @@ pub(super) struct Rejoins {
 }
 
 impl Rejoins {
-    /// Restarts a node from the newest finalized bank if it asks for that, and returns whether it did.
+    /// Calls [`rejoin_if_stranded`], and counts the rejoin.
     pub(super) fn rejoin_if_stranded(&mut self, world: &mut World, index: usize) -> bool {
-        if !is_stranded(world, index) {
-            return false;
-        }
-        let banks = world
-            .hosts
-            .iter()
-            .filter_map(|peer| Some(Arc::clone(&peer.observed.view.as_ref()?.finalized)));
-        let Some(bank) = banks.max_by_key(|bank| bank.slot()).filter(|bank| is_usable(bank)) else {
-            return false;
-        };
-
-        let has_rejoined = offer_state(world, index, &bank).is_ok();
+        let has_rejoined = rejoin_if_stranded(world, index);
         self.done += u32::from(has_rejoined);
         has_rejoined
     }
@@ -82,6 +71,22 @@ impl Rejoins {
             self.refused += 1;
         }
     }
+}
+
+/// Restarts a node from the newest finalized bank if it asks for that, and returns whether it did.
+pub fn rejoin_if_stranded(world: &mut World, index: usize) -> bool {
+    if !is_stranded(world, index) {
+        return false;
+    }
+    let banks = world
+        .hosts
+        .iter()
+        .filter_map(|peer| Some(Arc::clone(&peer.observed.view.as_ref()?.finalized)));
+    let Some(bank) = banks.max_by_key(|bank| bank.slot()).filter(|bank| is_usable(bank)) else {
+        return false;
+    };
+
+    offer_state(world, index, &bank).is_ok()
 }
 
 pub(super) fn is_stranded(world: &World, index: usize) -> bool {

@@ -1,9 +1,9 @@
 //! The settings of a world of full validators.
 
 use crate::Network;
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 use sundog_faults::Region;
-use sundog_types::alpenglow::Scheme;
+use sundog_types::{alpenglow::Scheme, store::Store};
 
 /// Virtual time begins at this Unix time, so that every run has the same calendar.
 pub(crate) const UNIX_START_MS: u64 = 1_800_000_000_000;
@@ -88,7 +88,13 @@ pub struct Setup {
     pub slot_hashing: Duration,
     /// The rent at genesis, instead of the default.
     pub lamports_per_byte: Option<u64>,
+    /// Lets clients read from the nodes. Each node gets its store through this function, and its host keeps the views and
+    /// events that it publishes until they are taken.
+    pub readers: Option<WrapStore>,
 }
+
+/// Puts something between a node and its store.
+pub type WrapStore = fn(Arc<dyn Store>) -> Arc<dyn Store>;
 
 impl Setup {
     /// An Alpenglow chain.
@@ -106,6 +112,7 @@ impl Setup {
             separate_hosts: false,
             slot_hashing: Duration::ZERO,
             lamports_per_byte: None,
+            readers: None,
         }
     }
 }

@@ -74,6 +74,7 @@ impl Play for World {
         }
 
         for effect in effects {
+            self.hosts[host].publish(&effect);
             if let Some(clients) = &mut self.checkers.clients {
                 clients.check_effect(host, &effect);
             }

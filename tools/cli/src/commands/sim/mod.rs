@@ -1,5 +1,6 @@
 //! `sundog sim`.
 
+mod answers;
 mod chaos;
 mod execution;
 mod gossip;
@@ -79,6 +80,8 @@ enum Sim {
     Stress(stress::StressArgs),
     /// Search for a block whose result depends on how it is cut into batches and threads.
     Execution(execution::ExecutionArgs),
+    /// Search for wrong RPC responses while nodes root, purge, merge and restart in the middle of reads.
+    Answers(answers::AnswersArgs),
     /// Measure propagation, confirmation and finality on a mainnet-sized cluster.
     Network(Box<network::NetworkArgs>),
     /// Run only Turbine and repair on up to 50,000 nodes, and measure block propagation.
@@ -103,6 +106,7 @@ pub(crate) fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     match &args.what {
         Some(Sim::Stress(args)) => return stress::run(args),
         Some(Sim::Execution(args)) => return execution::run(args),
+        Some(Sim::Answers(args)) => return answers::run(args),
         Some(Sim::Network(args)) => return network::run(args, version),
         Some(Sim::Turbine(args)) => return turbine::run(args),
         Some(Sim::Gossip(args)) => return gossip::run(args),

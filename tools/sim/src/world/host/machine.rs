@@ -48,6 +48,7 @@ impl Host {
     /// Collects the settings and files that the node starts from. The world adds its addresses and entrypoints.
     pub(crate) fn prepare_boot(&mut self, genesis: Arc<GenesisConfig>, seed: [u8; 32], now: Now) -> Boot {
         let usual = Retention::default();
+        let wrap_store = self.process.setup.readers.unwrap_or(std::convert::identity);
         Boot {
             genesis,
             identity: Arc::clone(&self.identity),
@@ -55,7 +56,7 @@ impl Host {
                 account: self.vote.pubkey(),
                 keys: vec![Arc::clone(&self.vote)],
             }),
-            store: self.store.clone(),
+            store: wrap_store(self.store.clone()),
             tower: self.tower.clone(),
             tower_policy: self.tower_policy,
             restart: self.restart.clone(),

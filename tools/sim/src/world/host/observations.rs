@@ -7,7 +7,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
-use sundog_node::{Event, View};
+use sundog_node::{Effect, Event, View};
 use sundog_types::{Hash, Now, Pubkey, Slot, shred, vote::VoteOnWire, vote::parse_vote};
 
 /// What a node has reported, across restarts.
@@ -41,6 +41,8 @@ pub struct Observations {
     pub finalized: Slot,
     /// Its gossip connectivity warnings.
     pub troubles: Vec<String>,
+    /// The views and events that [readers](crate::Setup::readers) have yet to take.
+    pub published: Vec<Effect>,
 }
 
 impl Host {
@@ -78,6 +80,12 @@ impl Host {
         self.process.failure.is_some()
     }
 
+    /// Why the node exited or refused to start, if it did.
+    #[must_use]
+    pub fn failure(&self) -> Option<&str> {
+        self.process.failure.as_deref()
+    }
+
     /// The current slot by the node's own clock, if it is up.
     pub(crate) fn clock_slot(&self, now: Now) -> Option<Slot> {
         Some(self.node.as_ref()?.clock_slot(self.faults.clock.read(now)))
@@ -87,6 +95,18 @@ impl Host {
     pub(crate) fn stored_parent(&self, slot: Slot) -> Option<Slot> {
         let shred = self.ledger().highest_data_shred(slot).ok()??;
         shred::View::read(&shred).ok()?.parent()
+    }
+
+    /// Keeps a view or an event, if the world has readers.
+    pub(crate) fn publish(&mut self, effect: &Effect) {
+        if self.process.setup.readers.is_none() {
+            return;
+        }
+        match effect {
+            Effect::Publish(view) => self.observed.published.push(Effect::Publish(Arc::clone(view))),
+            Effect::Event(event) => self.observed.published.push(Effect::Event(event.clone())),
+            _ => {}
+        }
     }
 
     pub(crate) fn observe(&mut self, event: &Event) {

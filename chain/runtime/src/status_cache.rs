@@ -6,7 +6,6 @@ use crate::{
     shared_queue::SharedQueue,
 };
 use indexmap::IndexMap;
-use serde::{Deserialize, Serialize};
 use solana_transaction_error::TransactionError;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,6 +21,8 @@ pub const STATUS_BLOCKS_MAX: usize = 300;
 const TRANSACTION_BYTES: usize = 180;
 /// How many bytes of a message hash name a transaction in a snapshot.
 pub(crate) const KEY_BYTES: usize = 20;
+/// The last such bytes of a hash begin here.
+pub(crate) const OFFSET_MAX: u64 = 12;
 /// These bytes.
 pub(crate) type KeyPart = [u8; KEY_BYTES];
 /// For each blockhash, where the known part of message hashes begins, and those parts.
@@ -148,14 +149,42 @@ pub(crate) fn part_of(hash: &[u8], offset: u64) -> KeyPart {
 }
 
 /// The transactions that landed before the snapshot from which this node started, as far as they could land again.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Earlier {
-    /// The height of the last block in which one of these blockhashes can be used.
+    /// The height of the last block whose bank keeps them.
     pub(crate) until: u64,
     pub(crate) on_hash: PartsByHash,
+    /// The slot and status for each of those parts. A snapshot does not say which of them are parts of signatures.
+    pub(crate) outcomes: BTreeMap<KeyPart, (u64, Status)>,
 }
 
 impl Earlier {
+    /// The bytes in the store. The outcomes come after everything else, since the first format did not have them.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        bincode::serialize(&(self.until, &self.on_hash, &self.outcomes)).expect("statuses always encode")
+    }
+
+    /// Reads the bytes in the store.
+    pub(crate) fn decode(mut bytes: &[u8]) -> bincode::Result<Self> {
+        let (until, on_hash) = bincode::deserialize_from(&mut bytes)?;
+        let outcomes = if bytes.is_empty() {
+            BTreeMap::new()
+        } else {
+            bincode::deserialize(bytes)?
+        };
+        Ok(Self {
+            until,
+            on_hash,
+            outcomes,
+        })
+    }
+
+    /// The signature does not tell its blockhash, and so not which part of it was kept.
+    fn status(&self, signature: &Signature) -> Option<(u64, Status)> {
+        let mut parts = (0..=OFFSET_MAX).map(|offset| part_of(signature.as_ref(), offset));
+        parts.find_map(|part| self.outcomes.get(&part)).cloned()
+    }
+
     fn contains(&self, blockhash: &Hash, message: &Hash) -> bool {
         let on_hash = self.on_hash.get(blockhash);
         on_hash.is_some_and(|(offset, keys)| keys.contains(&part_of(message.as_ref(), *offset)))
@@ -254,6 +283,7 @@ impl StatusCache {
         let status = |height| self.at(height)?.status(signature);
         self.signatures
             .find(fingerprint(signature.as_ref()), self.oldest(), status)
+            .or_else(|| self.earlier.as_ref()?.status(signature))
     }
 }
 
@@ -263,6 +293,20 @@ mod tests {
 
     fn message(number: u8) -> Hash {
         Hash::new_from_array([number; 32])
+    }
+
+    #[test]
+    fn what_a_snapshot_said_is_read_from_the_store_with_or_without_its_outcomes() {
+        let mut earlier = Earlier {
+            until: 5,
+            on_hash: [(message(9), (3, [[1; KEY_BYTES]].into()))].into(),
+            outcomes: [([1; KEY_BYTES], (4, Err(TransactionError::AccountInUse)))].into(),
+        };
+        assert_eq!(Earlier::decode(&earlier.encode()).unwrap(), earlier);
+
+        let first_format = bincode::serialize(&(earlier.until, &earlier.on_hash)).unwrap();
+        earlier.outcomes.clear();
+        assert_eq!(Earlier::decode(&first_format).unwrap(), earlier);
     }
 
     #[test]
@@ -309,7 +353,14 @@ mod tests {
     #[test]
     fn what_a_snapshot_said_holds_as_long_as_its_blockhashes_do() {
         let on_hash = BTreeMap::from([(message(9), (12, BTreeSet::from([part_of(message(1).as_ref(), 12)])))]);
-        let mut cache = StatusCache::restore(Vec::new(), Some(Earlier { until: 5, on_hash }));
+        let mut cache = StatusCache::restore(
+            Vec::new(),
+            Some(Earlier {
+                until: 5,
+                on_hash,
+                ..Earlier::default()
+            }),
+        );
         assert!(cache.landed_earlier(&message(9), &message(1)));
         assert!(!cache.landed_earlier(&message(8), &message(1)) && !cache.landed_earlier(&message(9), &message(2)));
         for height in [5, 6] {

@@ -91,9 +91,7 @@ impl BankFields {
             blocks.push(BlockStatuses::decode(&bytes).map_err(|_| RestoreError::Malformed("transaction statuses"))?);
         }
 
-        let earlier = stored(EARLIER_KEY)?
-            .map(|bytes| bincode::deserialize(&bytes))
-            .transpose();
+        let earlier = stored(EARLIER_KEY)?.map(|bytes| Earlier::decode(&bytes)).transpose();
         let earlier = earlier.map_err(|_| RestoreError::Malformed("transaction statuses of a snapshot"))?;
         Ok(StatusCache::restore(blocks, earlier))
     }
@@ -187,11 +185,7 @@ impl BankFields {
 
 /// Writes the statuses that came with a snapshot.
 pub(super) fn put_snapshot_statuses(batch: &mut Batch, earlier: &Earlier) {
-    batch.put(
-        Space::Singles,
-        EARLIER_KEY,
-        bincode::serialize(earlier).expect("hashes always encode"),
-    );
+    batch.put(Space::Singles, EARLIER_KEY, earlier.encode());
 }
 
 pub(super) fn store_failed(error: StoreError) -> RestoreError {

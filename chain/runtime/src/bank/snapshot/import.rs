@@ -17,7 +17,7 @@ use crate::{
     genesis::GenesisConfig,
     layers::Seeded,
     stakes::{EpochTerms, Terms},
-    status_cache::{BlockStatuses, Earlier},
+    status_cache::{BlockStatuses, Earlier, STATUS_BLOCKS_MAX},
 };
 use bytes::Bytes;
 use solana_account::{Account, ReadableAccount};
@@ -262,8 +262,9 @@ fn rooted(bank: BankFile, block_id: Option<Hash>, statuses: &[u8], genesis_hash:
     let lattice = bank.lattice.ok_or(SnapshotError::Malformed("it has no lattice hash"))?;
     let blocks = blocks(&slots, position.block_height);
     let earlier = Earlier {
-        until: position.block_height + PROCESSING_AGE_MAX + 1,
-        on_hash: landed,
+        // As long as any node keeps a status of the snapshot's block.
+        until: position.block_height + STATUS_BLOCKS_MAX as u64,
+        ..landed
     };
 
     let fields = BankFields {

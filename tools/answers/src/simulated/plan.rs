@@ -65,6 +65,10 @@ impl Plan {
                 action: draw_action(rng),
             });
         }
+        if rng.gen_ratio(1, 3) {
+            let start = rng.gen_range(CALM_SLOTS..slots - 32);
+            episodes.extend(duplicate_blocks(start..start + rng.gen_range(16..64)));
+        }
         episodes.sort_by_key(|episode| episode.slots.start);
 
         Self {
@@ -79,10 +83,32 @@ impl Plan {
     }
 }
 
+/// The last node equivocates, and node 2 executes the losing blocks, which it must dump. Its links to the honest nodes are
+/// slow, because a node that sees both versions early executes neither.
+pub(super) fn duplicate_blocks(slots: Range<u64>) -> Vec<Episode> {
+    const DECEIVED: usize = 2;
+    let slow = LinkFaults {
+        delay_ms: 250,
+        ..LinkFaults::default()
+    };
+
+    let mut commands = vec![Fault::Equivocate { to: vec![DECEIVED] }.of(STAKES.len() - 1)];
+    for honest in 0..DECEIVED {
+        for (from, to) in [(DECEIVED, honest), (honest, DECEIVED)] {
+            commands.push(FaultCommand::Link(LinkOrder::one_way(Some(from), Some(to), slow)));
+        }
+    }
+    let episode = |command| Episode {
+        slots: slots.clone(),
+        action: Action::Fault(command),
+    };
+    commands.into_iter().map(episode).collect()
+}
+
 fn draw_action(rng: &mut ChaCha8Rng) -> Action {
     let nodes = STAKES.len();
     let node = rng.gen_range(0..nodes);
-    let command = match rng.gen_range(0..12) {
+    let command = match rng.gen_range(0..11) {
         0 | 1 => return Action::Reboot(node),
         2..5 => return Action::BuildIndex(node),
         5 => FaultCommand::Act(node, if rng.r#gen() { Act::Kill } else { Act::Stop }),
@@ -96,12 +122,8 @@ fn draw_action(rng: &mut ChaCha8Rng) -> Action {
             let group = others.split_off(rng.gen_range(2..nodes));
             FaultCommand::Partition(vec![group, others])
         }
-        9 => Fault::Equivocate {
-            to: vec![node % (nodes - 1)],
-        }
-        .of(nodes - 1),
         // This widens the time in which the store has a root that the node has not moved to.
-        10 => {
+        9 => {
             let ms = rng.gen_range(20..200);
             Fault::SlowDisk { ms }.of(node)
         }

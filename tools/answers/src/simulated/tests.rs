@@ -4,14 +4,13 @@ use crate::{
     question::{Scan, Topic},
     read::Read,
 };
-use sundog_faults::Fault;
 use sundog_rpc::Commitment;
 
 /// A short run in which every interruption happens.
 fn eventful() -> Plan {
     let episode = |slots, action| Episode { slots, action };
     let fault = |slots, command| episode(slots, Action::Fault(command));
-    Plan {
+    let mut plan = Plan {
         seed: 1,
         alpenglow: true,
         slots: 72,
@@ -20,13 +19,14 @@ fn eventful() -> Plan {
         run_blocks: 4,
         episodes: vec![
             episode(16..17, Action::BuildIndex(0)),
-            fault(16..72, Fault::Equivocate { to: vec![2] }.of(3)),
             episode(30..31, Action::Reboot(1)),
             fault(40..44, FaultCommand::Act(2, Act::Kill)),
             episode(50..51, Action::Reboot(0)),
             episode(60..61, Action::Reboot(3)),
         ],
-    }
+    };
+    plan.episodes.extend(plan::duplicate_blocks(16..72));
+    plan
 }
 
 fn play(plan: &Plan, has_readers: bool) -> Run {

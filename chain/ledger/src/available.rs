@@ -10,6 +10,7 @@
 use crate::{
     Ledger, LedgerError,
     keys::{self, Family},
+    write::put_available_from,
 };
 use sundog_types::{
     Slot,
@@ -18,11 +19,6 @@ use sundog_types::{
 
 /// How often a read is tried. The mark rises about once in sixteen slots, so only a very slow read is overtaken twice.
 pub(crate) const READ_ATTEMPTS: usize = 3;
-
-/// Cleans up the blocks below `slot`. It must not be below [`Ledger::available_from`]. Commit it durably.
-pub fn put_available_from(batch: &mut Batch, slot: Slot) {
-    batch.put(Space::Singles, keys::AVAILABLE, keys::slot(slot).to_vec());
-}
 
 impl Ledger {
     /// The blocks below this slot are cleaned up, although their rows may still be stored.

@@ -90,7 +90,6 @@ mod unmarked_purge;
 mod versions;
 mod write;
 
-pub use available::put_available_from;
 pub(crate) use block::TRANSACTIONS_PER_BLOCK_MAX;
 pub use block::{Block, Located};
 pub use details::{put_block, put_header};
@@ -112,4 +111,6 @@ pub use restarts::{Restarts, put_restarts};
 pub use single::SingleShreds;
 pub use standalone::put_transactions;
 pub use versions::{put_alternate, put_outline};
-pub use write::{put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, set_root};
+pub use write::{
+    put_available_from, put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, set_root,
+};

@@ -2,11 +2,11 @@
 
 use crate::{
     LedgerError, SlotMeta,
-    available::put_available_from,
     error::decode,
     keys::{self, Family},
     packed, packed_set,
     sweep::Sweep,
+    write::put_available_from,
 };
 use bytes::Bytes;
 use std::{collections::BTreeMap, fmt, sync::Arc};

@@ -5,8 +5,8 @@
 
 use crate::{
     Ledger, LedgerError, SlotMeta,
-    available::put_available_from,
     keys::{self, Family},
+    write::put_available_from,
 };
 use std::collections::BTreeSet;
 use sundog_types::{

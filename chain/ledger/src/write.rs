@@ -13,6 +13,11 @@ use sundog_types::{
     store::{Batch, Space},
 };
 
+/// Cleans up the blocks below `slot`, which must not be below [`crate::Ledger::available_from`]. Commit it durably.
+pub fn put_available_from(batch: &mut Batch, slot: Slot) {
+    batch.put(Space::Singles, keys::AVAILABLE, keys::slot(slot).to_vec());
+}
+
 /// Stores data shreds. A whole FEC set that is given in order takes less room than its single shreds. Code shreds are
 /// skipped: repair and replay only need data.
 ///

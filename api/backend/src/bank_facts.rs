@@ -75,6 +75,10 @@ impl BankView for BankFacts {
         self.clock_slot
     }
 
+    fn hash(&self) -> Hash {
+        self.bank.hash()
+    }
+
     fn block_height(&self) -> u64 {
         self.bank.block_height()
     }

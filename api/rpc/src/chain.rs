@@ -373,6 +373,8 @@ pub trait BankView: Send + Sync {
     fn clock_slot(&self) -> Slot {
         self.slot()
     }
+    /// Its bank hash, which tells the versions of a duplicate block apart.
+    fn hash(&self) -> Hash;
     /// How many blocks are before it on its fork.
     fn block_height(&self) -> u64;
     /// Transactions executed since genesis.

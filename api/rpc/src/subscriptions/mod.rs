@@ -290,7 +290,8 @@ impl Subscriptions {
             ChainEvent::Frozen(block) => self.news.keep(block, false),
             ChainEvent::Moved => {
                 for commitment in Commitment::ALL {
-                    self.news.advance(commitment, self.chain.bank(commitment).ledger_slot());
+                    let bank = self.chain.bank(commitment);
+                    self.news.advance(commitment, bank.ledger_slot(), bank.hash());
                 }
             }
             _ => {}
@@ -346,7 +347,7 @@ impl Subscriptions {
         self.follow_replacements();
         for commitment in Commitment::ALL {
             let bank = chain.bank(commitment);
-            let mut fresh = self.news.advance(commitment, bank.ledger_slot());
+            let mut fresh = self.news.advance(commitment, bank.ledger_slot(), bank.hash());
             renumber(&mut fresh.blocks, &chain.timeline());
             if self.reads_transactions() {
                 // These blocks arrived before the first subscriber that reads their transactions.

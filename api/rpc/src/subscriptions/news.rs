@@ -4,7 +4,7 @@ use crate::commitment::Commitment;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_ledger::FrozenBlock;
 use sundog_types::{
-    Pubkey, Signature, Slot,
+    Hash, Pubkey, Signature, Slot,
     bounded::{BoundedMap, Evict},
 };
 
@@ -64,6 +64,16 @@ impl News {
     ///
     /// Until then, its transactions would be most of a busy node's memory, so they are kept only if `with_transactions`.
     pub(super) fn keep(&mut self, block: &Arc<FrozenBlock>, with_transactions: bool) {
+        // What was reported of a dumped block says nothing about the version that replaces it.
+        let known = self.blocks.get(&block.slot);
+        if known.is_some_and(|known| known.meta.bank_hash != block.meta.bank_hash) {
+            for (reported, tip) in self.reported.iter_mut().zip(&mut self.tips) {
+                if reported.remove(&block.slot) {
+                    *tip = None;
+                }
+            }
+        }
+
         let signatures = block
             .transactions
             .iter()
@@ -97,11 +107,12 @@ impl News {
 
     /// The blocks that are new because the bank of this commitment has moved to `tip`: that block and its ancestors
     /// that have not been reported, oldest first, even if the bank was on another fork before.
-    pub(super) fn advance(&mut self, commitment: Commitment, tip: Slot) -> Fresh {
+    pub(super) fn advance(&mut self, commitment: Commitment, tip: Slot, bank_hash: Hash) -> Fresh {
         let before = self.tips[commitment as usize].replace(tip);
         let reported = &mut self.reported[commitment as usize];
         let mut fresh = Vec::new();
-        let mut at = self.blocks.get(&tip);
+        // The bank can be ahead of the events, so the block that we have may be a version that the node has dumped since.
+        let mut at = self.blocks.get(&tip).filter(|block| block.meta.bank_hash == bank_hash);
         while let Some(block) = at.filter(|block| reported.insert(block.slot)) {
             fresh.push(Arc::clone(block));
             // A parent must be older, or this loop might not end.
@@ -171,7 +182,7 @@ mod tests {
 
     #[track_caller]
     fn check(news: &mut News, commitment: Commitment, tip: u64, expect: &[u64]) {
-        let fresh = news.advance(commitment, Slot::new(tip)).blocks;
+        let fresh = news.advance(commitment, Slot::new(tip), Hash::default()).blocks;
         let fresh: Vec<_> = fresh.iter().map(|block| block.slot.get()).collect();
         assert_eq!(fresh, expect);
     }
@@ -196,7 +207,10 @@ mod tests {
     #[test]
     fn blocks_are_all_that_changed_only_on_the_same_fork_and_without_a_gap() {
         let mut news = news(&[(1, 0), (2, 1), (3, 1), (4, 3), (6, 5)]);
-        let mut whole = |tip| news.advance(Commitment::Processed, Slot::new(tip)).whole;
+        let mut whole = |tip| {
+            news.advance(Commitment::Processed, Slot::new(tip), Hash::default())
+                .whole
+        };
         assert!(!whole(1), "what was before is not known");
         assert!(whole(1) && whole(2) && whole(2));
         assert!(!whole(4), "slot 2 is undone");
@@ -224,9 +238,28 @@ mod tests {
         let mut news = news(&blocks);
         assert_eq!([news.blocks.len(), news.fingerprints.len()], [BLOCKS_MAX; 2]);
         let fresh = news
-            .advance(Commitment::Processed, Slot::new(BLOCKS_MAX as u64 + 2))
+            .advance(Commitment::Processed, Slot::new(BLOCKS_MAX as u64 + 2), Hash::default())
             .blocks;
         assert_eq!(fresh.first().map(|block| block.slot.get()), Some(3));
+    }
+
+    #[test]
+    fn a_dumped_block_is_never_reported_for_the_version_that_replaces_it() {
+        let mut loser = block(2, 1);
+        loser.meta.bank_hash = Hash::new_from_array([1; 32]);
+        let mut news = news(&[(1, 0)]);
+        news.keep(&Arc::new(loser.clone()), true);
+        let processed = news.advance(Commitment::Processed, loser.slot, loser.meta.bank_hash);
+        assert_eq!(processed.blocks.len(), 2);
+
+        // The node has confirmed the winner, whose event has not arrived yet.
+        check(&mut news, Commitment::Confirmed, 2, &[]);
+        news.keep(&Arc::new(block(2, 1)), true);
+        check(&mut news, Commitment::Confirmed, 2, &[1, 2]);
+
+        let processed = news.advance(Commitment::Processed, loser.slot, Hash::default());
+        assert_eq!(processed.blocks, [Arc::new(block(2, 1))]);
+        assert!(!processed.whole, "the loser's writes are undone");
     }
 
     #[test]

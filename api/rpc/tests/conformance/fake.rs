@@ -134,6 +134,9 @@ pub(crate) fn token_data(mint: Pubkey, owner: Pubkey, amount: u64) -> Vec<u8> {
 }
 
 impl BankView for FakeBank {
+    fn hash(&self) -> Hash {
+        Hash::default()
+    }
     fn slot(&self) -> Slot {
         Slot::new(self.slot)
     }

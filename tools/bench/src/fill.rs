@@ -16,6 +16,7 @@ use sundog_runtime::{Bank, RootedAccounts};
 use sundog_storage::store::FjallStore;
 use sundog_types::{
     Hash, Pubkey, Signature,
+    block::BlockDetails,
     store::{Batch, Store},
 };
 
@@ -49,11 +50,15 @@ pub(crate) fn fill(ledger: &Path, payer: Pubkey, blocks: u64, per_block: u64) ->
         if let Some(error) = rejected.or_else(|| committed.iter().find_map(|each| each.meta.status.clone().err())) {
             bail!("cannot fill the ledger: {error}; please report this bug");
         }
-        sundog_ledger::put_transactions(&mut batch, slot, &committed);
         let mut bank = ticked(bank);
         bank.freeze();
         sundog_ledger::put_meta(&mut batch, slot, &meta_of(&bank, BlockStats::default()));
-        sundog_ledger::put_header(&mut batch, slot, &bank.header());
+        // A block without shreds is whole only if its size says so.
+        let details = BlockDetails {
+            header: Some(bank.header()),
+            ..BlockDetails::default()
+        };
+        sundog_ledger::put_block(&mut batch, slot, &committed, &details);
         sundog_ledger::set_root(&mut batch, slot, &[]);
         if (block + 1).is_multiple_of(WRITE_EVERY) || block + 1 == blocks {
             batch.writes.extend(bank.root_batch().writes);

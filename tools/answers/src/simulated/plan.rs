@@ -67,7 +67,10 @@ impl Plan {
         }
         if rng.gen_ratio(1, 3) {
             let start = rng.gen_range(CALM_SLOTS..slots - 32);
-            episodes.extend(duplicate_blocks(start..start + rng.gen_range(16..64)));
+            episodes.extend(duplicate_blocks(
+                start..start + rng.gen_range(16..64),
+                rng.gen_range(100..400),
+            ));
         }
         episodes.sort_by_key(|episode| episode.slots.start);
 
@@ -85,10 +88,10 @@ impl Plan {
 
 /// The last node equivocates, and node 2 executes the losing blocks, which it must dump. Its links to the honest nodes are
 /// slow, because a node that sees both versions early executes neither.
-pub(super) fn duplicate_blocks(slots: Range<u64>) -> Vec<Episode> {
+pub(super) fn duplicate_blocks(slots: Range<u64>, delay_ms: u32) -> Vec<Episode> {
     const DECEIVED: usize = 2;
     let slow = LinkFaults {
-        delay_ms: 250,
+        delay_ms,
         ..LinkFaults::default()
     };
 

@@ -6,11 +6,11 @@ use crate::{
 };
 use sundog_rpc::Commitment;
 
-/// A short run in which every interruption happens.
+/// A short run with every interruption but a dump.
 fn eventful() -> Plan {
     let episode = |slots, action| Episode { slots, action };
     let fault = |slots, command| episode(slots, Action::Fault(command));
-    let mut plan = Plan {
+    Plan {
         seed: 1,
         alpenglow: true,
         slots: 72,
@@ -24,9 +24,7 @@ fn eventful() -> Plan {
             episode(50..51, Action::Reboot(0)),
             episode(60..61, Action::Reboot(3)),
         ],
-    };
-    plan.episodes.extend(plan::duplicate_blocks(16..72));
-    plan
+    }
 }
 
 fn play(plan: &Plan, has_readers: bool) -> Run {
@@ -36,13 +34,25 @@ fn play(plan: &Plan, has_readers: bool) -> Run {
 }
 
 #[test]
-fn every_method_is_right_through_every_interruption() {
+fn every_method_is_right_through_roots_purges_merges_and_restarts() {
     let outcome = run(&eventful());
     assert_eq!(outcome.report.violations, []);
     assert!(outcome.report.cleaned_up > 0);
     for (name, count) in outcome.report.results.iter().chain(&outcome.interruptions) {
-        assert!(*count > 0, "the run reached no {name}");
+        assert!(*count > 0 || *name == "dump", "the run reached no {name}");
     }
+}
+
+#[test]
+fn responses_are_right_while_a_node_dumps_duplicate_blocks() {
+    let outcome = run(&Plan {
+        alpenglow: false,
+        slots: 56,
+        episodes: plan::duplicate_blocks(12..48, 250),
+        ..eventful()
+    });
+    assert_eq!(outcome.report.violations, []);
+    assert!(outcome.interruptions["dump"] > 0);
 }
 
 #[test]

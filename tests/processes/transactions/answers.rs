@@ -1,6 +1,6 @@
 //! Readers on real threads, under load, kills and partitions. The checker of `sundog sim answers` judges what they get.
 
-use crate::support::{Localnet, start, until};
+use crate::support::{Localnet, until};
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -66,9 +66,10 @@ impl Cluster {
         let mut rng = ChaCha8Rng::seed_from_u64(reader as u64);
         let mut horizon = Horizon::default();
         let mut reads = Vec::new();
+        let sent_before = self.sent.read().unwrap().len();
         for attempt in 0..READS_MAX {
             until("more transactions", || {
-                self.is_over.load(SeqCst) || attempt < self.sent.read().unwrap().len()
+                self.is_over.load(SeqCst) || sent_before + attempt < self.sent.read().unwrap().len()
             });
             if self.is_over.load(SeqCst) {
                 break;
@@ -175,10 +176,12 @@ fn break_nodes(cluster: &Cluster, localnet: &Localnet) {
 
 fn every_response_is_right(flags: &[&str]) {
     let directory = tempfile::tempdir().unwrap();
-    let mut localnet = start(directory.path(), &[&["--stakes", "700,160,140"], flags].concat());
+    let usual = ["--faults", "--stakes", "700,160,140", "--slot-ms", "40"];
+    let mut localnet = Localnet::start(directory.path(), &[&usual, flags].concat());
+    localnet.wait_until_ready();
     // The first node keeps every block, for the model and for peers that fall behind.
     for node in ["1", "2"] {
-        localnet.ask(&["restart", node, "--set", "ledger-slots=24"]);
+        localnet.ask(&["restart", node, "--set", "ledger-slots=512"]);
     }
 
     let file = localnet.cluster();
@@ -200,6 +203,11 @@ fn every_response_is_right(flags: &[&str]) {
     let mut reads = thread::scope(|scope| {
         let running = Running(cluster);
         scope.spawn(|| cluster.send(workload));
+
+        // The shortest retention is 512 slots. Each wait has its own deadline, so a busy machine gets time for all.
+        for slot in (0..=512).step_by(64) {
+            until("the purges are near", || localnet.slot(0, "finalized") > slot);
+        }
         let readers =
             Vec::from_iter((0..NODES * READERS_PER_NODE).map(|reader| scope.spawn(move || cluster.read(reader))));
         break_nodes(cluster, &localnet);

@@ -134,17 +134,24 @@ fn blockhash(client: &Client, commitment: &str) -> Hash {
     latest.unwrap()["value"]["blockhash"].as_str().unwrap().parse().unwrap()
 }
 
-/// Sends transactions, and waits until they are confirmed.
-fn land(client: &Client, transactions: &[VersionedTransaction]) {
-    for transaction in transactions {
-        let bytes = encode_transaction(transaction);
-        client.send_transaction(&bytes, Preflight::Skip, None).unwrap();
-    }
-    for transaction in transactions {
-        let params = json!([transaction.signatures[0].to_string(), { "commitment": "confirmed" }]);
-        until("it is confirmed", || {
-            !client.call("getTransaction", &params).unwrap().is_null()
-        });
+/// Sends a transaction that is signed with a new blockhash. Slots are short, so one blockhash would not last for many.
+fn send(client: &Client, sign: impl FnOnce(Hash) -> VersionedTransaction) -> String {
+    let bytes = encode_transaction(&sign(blockhash(client, "confirmed")));
+    client.send_transaction(&bytes, Preflight::Confirmed, None).unwrap()
+}
+
+fn confirm(client: &Client, signature: &str) {
+    let params = json!([signature, { "commitment": "confirmed" }]);
+    until("it is confirmed", || {
+        !client.call("getTransaction", &params).unwrap().is_null()
+    });
+}
+
+fn create_token(client: &Client, workload: &mut Workload) {
+    confirm(client, &send(client, |blockhash| workload.create_mint(blockhash)));
+    let shares = (1..HOLDERS).map(|holder| send(client, |blockhash| workload.give_share(holder, blockhash)));
+    for signature in Vec::from_iter(shares) {
+        confirm(client, &signature);
     }
 }
 
@@ -189,8 +196,7 @@ fn every_response_is_right(flags: &[&str]) {
     let client = Client::new(&urls[0]);
     let faucet = read_keypair(&directory.path().join("faucet.json")).unwrap();
     let mut workload = Workload::new(0, faucet, HOLDERS);
-    land(&client, &[workload.create_mint(blockhash(&client, "confirmed"))]);
-    land(&client, &workload.distribute(blockhash(&client, "confirmed")));
+    create_token(&client, &mut workload);
 
     let cluster = &Cluster {
         urls,

@@ -123,16 +123,14 @@ impl Workload {
         self.sign(instructions, blockhash)
     }
 
-    /// Gives each other holder an equal share. Send these once the mint exists.
-    pub fn distribute(&mut self, blockhash: Hash) -> Vec<VersionedTransaction> {
-        let addresses = Arc::clone(&self.addresses);
-        let mut transactions = Vec::new();
-        for (holder, address) in addresses.holders.iter().enumerate().skip(1) {
-            let mut instructions = self.open(address, &addresses.owner_of(holder)).to_vec();
-            instructions.push(addresses.token_transfer(0, holder, self.share()));
-            transactions.push(self.sign(instructions, blockhash));
-        }
-        transactions
+    /// Opens the account of a holder after the first, and gives it an equal share. Send it once the mint exists.
+    pub fn give_share(&mut self, holder: usize, blockhash: Hash) -> VersionedTransaction {
+        let addresses = &self.addresses;
+        let mut instructions = self
+            .open(&addresses.holders[holder], &addresses.owner_of(holder))
+            .to_vec();
+        instructions.push(addresses.token_transfer(0, holder, self.share()));
+        self.sign(instructions, blockhash)
     }
 
     /// A random transaction.

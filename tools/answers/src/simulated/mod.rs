@@ -176,7 +176,9 @@ impl Run {
         let blockhash = view.confirmed.last_blockhash();
         let transactions = match slot {
             MINT_SLOT => vec![self.workload.create_mint(blockhash)],
-            DISTRIBUTION_SLOT => self.workload.distribute(blockhash),
+            DISTRIBUTION_SLOT => (1..HOLDERS)
+                .map(|holder| self.workload.give_share(holder, blockhash))
+                .collect(),
             ..CALM_SLOTS => Vec::new(),
             _ => (0..TRANSACTIONS_PER_SLOT)
                 .map(|_| self.workload.draw(blockhash))

@@ -16,6 +16,7 @@ pub(super) const ACTIONS: &[Action] = &[
     ("payment of the rent-exempt minimum", 8, pay_minimum),
     ("payment of a fee payer's all", 6, drain_payer),
     ("payment taken back", 12, vacate),
+    ("payment to or from a referenced address", 150, pay_referenced),
     ("account created", 10, create),
     ("account allocated", 2, allocate),
     ("account assigned", 4, assign),
@@ -43,9 +44,11 @@ fn pay_minimum(scene: &mut Scene<'_>) -> Instructions {
 }
 
 fn plain(scene: &mut Scene<'_>, kind: Kind) -> Option<(Pubkey, AccountSharedData)> {
-    scene.find(kind, |account| {
-        system_program::check_id(account.owner()) && account.data().is_empty()
-    })
+    scene.find(kind, is_plain)
+}
+
+fn is_plain(account: &AccountSharedData) -> bool {
+    system_program::check_id(account.owner()) && account.data().is_empty()
 }
 
 /// Leaves the fee payer nothing, or just about the rent-exempt minimum.
@@ -71,6 +74,17 @@ fn vacate(scene: &mut Scene<'_>) -> Instructions {
     ]);
     let (key, account) = plain(scene, kind)?;
     Some(vec![system::transfer(&key, &scene.payer, account.lamports())])
+}
+
+/// Makes a referenced account exist if it does not, and empties it if that is possible.
+fn pay_referenced(scene: &mut Scene<'_>) -> Instructions {
+    let key = scene.referenced()?;
+    let can_empty = scene.cast.keypair(&key).is_some() && !scene.cast.pool(Kind::Payer).contains(&key);
+    let instruction = match scene.chain.account(&key) {
+        Some(account) if can_empty && is_plain(&account) => system::transfer(&key, &scene.payer, account.lamports()),
+        _ => system::transfer(&scene.payer, &key, scene.chain.rent_minimum(0)),
+    };
+    Some(vec![instruction])
 }
 
 fn owner(scene: &mut Scene<'_>) -> Pubkey {

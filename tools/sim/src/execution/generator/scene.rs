@@ -10,6 +10,9 @@ use solana_system_interface::instruction::create_account;
 use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::{Hash, Pubkey};
 
+/// How far into an account's data [`Scene::referenced`] looks. It covers the headers of all kinds of account.
+const REFERENCE_OFFSETS: usize = 128;
+
 /// The chain that transactions are generated for. A stale answer only makes more of them fail.
 pub trait ChainView {
     /// `None` if it does not exist.
@@ -41,10 +44,12 @@ pub(super) struct Scene<'a> {
     pub(super) chain: &'a dyn ChainView,
     pub(super) payer: Pubkey,
     pub(super) authority: Pubkey,
+    /// What the transaction before this one lists.
+    previous: &'a [Pubkey],
 }
 
 impl<'a> Scene<'a> {
-    pub(super) fn new(rng: &'a mut ChaCha8Rng, cast: &'a mut Cast, chain: &'a dyn ChainView) -> Self {
+    pub(super) fn new(rng: &'a mut ChaCha8Rng, cast: &'a mut Cast, chain: &'a dyn ChainView, previous: &'a [Pubkey]) -> Self {
         let kind = match rng.gen_range(0..100) {
             0..6 => Kind::Scratch,
             6..8 => Kind::Nonce,
@@ -56,6 +61,7 @@ impl<'a> Scene<'a> {
             rng,
             cast,
             chain,
+            previous,
         }
     }
 
@@ -118,10 +124,32 @@ impl<'a> Scene<'a> {
     pub(super) fn recipient(&mut self) -> Pubkey {
         loop {
             let key = self.any();
-            if !self.cast.options.suits_agave || !self.cast.pool(Kind::ProgramData).contains(&key) {
+            if self.may_pay(&key) {
                 return key;
             }
         }
+    }
+
+    /// An address that the previous transaction does not list, but one of its accounts has as its owner or in its data.
+    /// Only through such an address can a transaction depend on another with which it shares no lock.
+    pub(super) fn referenced(&mut self) -> Option<Pubkey> {
+        let accounts = Vec::from_iter(self.previous.iter().filter_map(|key| self.chain.account(key)));
+        let is_referenced = |key: &Pubkey| {
+            accounts.iter().any(|account| {
+                let mut fields = account.data().array_windows().take(REFERENCE_OFFSETS);
+                account.owner() == key || fields.any(|field| field == key.as_array())
+            })
+        };
+
+        let fixed = self.cast.pool(Kind::Fixed);
+        let mut choices = self.cast.all();
+        choices.retain(|key| !self.previous.contains(key) && !fixed.contains(key));
+        choices.retain(|key| self.may_pay(key) && is_referenced(key));
+        choices.choose(self.rng).copied()
+    }
+
+    fn may_pay(&self, key: &Pubkey) -> bool {
+        !self.cast.options.suits_agave || !self.cast.pool(Kind::ProgramData).contains(key)
     }
 
     /// The slot and hash of the newest block that programs know of.

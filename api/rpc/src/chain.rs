@@ -207,11 +207,11 @@ pub trait Chain: Send + Sync {
     }
     /// The newest samples first, at most `limit`.
     fn performance_samples(&self, limit: usize) -> Vec<PerformanceSample>;
-    /// The lowest price per compute unit, in micro-lamports, at which a transaction that writes any of `accounts` could
-    /// land, for each of the recent blocks, oldest first ([`Prices`](crate::Prices)).
-    fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)>;
-    /// What transactions paid in each of the same blocks.
-    fn block_prices(&self) -> Vec<(Slot, Arc<crate::BlockPrices>)> {
+    /// What transactions paid in each of the recent blocks ([`Prices`](crate::Prices)).
+    ///
+    /// # Errors
+    /// If the ledger cannot be read.
+    fn block_prices(&self) -> Result<crate::RecentPrices, RpcError> {
         crate::Prices::default().blocks(&self.history(), self.bank(Commitment::Confirmed).slot())
     }
     /// The highest slots of which the node has passed on or stored shreds.

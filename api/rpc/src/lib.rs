@@ -63,7 +63,7 @@ pub use error::{Expired, RpcError};
 pub use methods::cheats::export::{Export, SNAPSHOT_PATH};
 pub use methods::{method_names, providers::out_of_scope::searcher_refusal};
 pub use origin::Origin;
-pub use prices::{BlockPrices, Prices};
+pub use prices::{BlockPrices, Prices, RecentPrices};
 pub use rpc::{Caller, Metrics, Reply, Rpc, Work};
 pub use subscriptions::{ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions};
 pub use text::Text;

@@ -1,6 +1,6 @@
 //! What transactions paid for priority in recent blocks (protocol/rpc.md#prices).
 
-use crate::{commitment::Commitment, history::HistoryReader};
+use crate::{commitment::Commitment, error::RpcError, history::HistoryReader};
 use solana_message::{VersionedMessage, v0::LoadedAddresses};
 use solana_sdk_ids::{compute_budget, ed25519_program, secp256k1_program, secp256r1_program};
 use std::{
@@ -21,6 +21,9 @@ pub(crate) const BLOCKS_MAX: usize = 150;
 /// The slots that are searched for them: with a third of the leaders away there are enough blocks.
 const SLOTS_MAX: u64 = BLOCKS_MAX as u64 * 3 / 2;
 
+/// Some blocks with their slots, oldest first.
+pub type RecentPrices = Vec<(Slot, Arc<BlockPrices>)>;
+
 /// The prices of recent blocks. Each block is read once, when somebody first asks.
 pub struct Prices {
     blocks: Mutex<BoundedMap<Slot, Arc<BlockPrices>>>,
@@ -35,37 +38,35 @@ impl Default for Prices {
 }
 
 impl Prices {
-    /// The lowest price at which a transaction that writes to these accounts could land, for each of the last blocks up
-    /// to the confirmed one, oldest first.
-    #[must_use]
-    pub fn recent(&self, history: &HistoryReader<'_>, confirmed: Slot, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
-        self.blocks(history, confirmed)
-            .into_iter()
-            .map(|(slot, block)| (slot, block.to_write(accounts, 0)))
-            .collect()
-    }
-
-    /// The last blocks up to the confirmed one, oldest first.
-    #[must_use]
-    pub fn blocks(&self, history: &HistoryReader<'_>, confirmed: Slot) -> Vec<(Slot, Arc<BlockPrices>)> {
+    /// The last blocks up to the confirmed one, oldest first. Those that are cleaned up are left out.
+    ///
+    /// # Errors
+    /// If the ledger cannot be read.
+    pub fn blocks(&self, history: &HistoryReader<'_>, confirmed: Slot) -> Result<RecentPrices, RpcError> {
         let first = confirmed.get().saturating_sub(SLOTS_MAX);
-        let slots = history.slots(first..=confirmed.get(), Commitment::Confirmed, SLOTS_MAX as usize + 1);
-        let mut slots = slots.unwrap_or_default();
+        let mut slots = history.slots(first..=confirmed.get(), Commitment::Confirmed, SLOTS_MAX as usize + 1)?;
         slots.drain(..slots.len().saturating_sub(BLOCKS_MAX));
-        slots
-            .into_iter()
-            .filter_map(|slot| Some((slot, self.of_block(history, slot)?)))
-            .collect()
+
+        let mut blocks = Vec::new();
+        for slot in slots {
+            if let Some(prices) = self.of_block(history, slot)? {
+                blocks.push((slot, prices));
+            }
+        }
+        Ok(blocks)
     }
 
-    fn of_block(&self, history: &HistoryReader<'_>, slot: Slot) -> Option<Arc<BlockPrices>> {
+    fn of_block(&self, history: &HistoryReader<'_>, slot: Slot) -> Result<Option<Arc<BlockPrices>>, RpcError> {
         let blocks = || lock(&self.blocks);
         if let Some(known) = blocks().get(&slot) {
-            return Some(Arc::clone(known));
+            return Ok(Some(Arc::clone(known)));
         }
-        let prices = Arc::new(BlockPrices::of(&history.stored_block(slot).ok()??.transactions));
+        let Some(block) = history.stored_block(slot)? else {
+            return Ok(None);
+        };
+        let prices = Arc::new(BlockPrices::of(&block.transactions));
         blocks().insert(slot, Arc::clone(&prices));
-        Some(prices)
+        Ok(Some(prices))
     }
 }
 

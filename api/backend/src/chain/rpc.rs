@@ -20,7 +20,7 @@ use sundog_reports::telemetry::Failure;
 use sundog_rpc::chain::{AirdropRefusal, Delay, SignatureStatus, Simulation, Submission, SubmitRefusal};
 use sundog_rpc::chain::{Heights, NodeFacts, PerformanceSample};
 use sundog_rpc::{
-    BankView, BlockPrices, Chain, Commitment, HistoryReader, RpcError, block_engine::BlockEngine, cheater::Cheater,
+    BankView, Chain, Commitment, HistoryReader, RecentPrices, RpcError, block_engine::BlockEngine, cheater::Cheater,
 };
 use sundog_storage::{rooted::readable, snapshots};
 use sundog_types::{
@@ -199,21 +199,11 @@ impl Chain for NodeChain {
         self.view().samples.iter().take(limit).map(convert).collect()
     }
 
-    fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
+    fn block_prices(&self) -> Result<RecentPrices, RpcError> {
         let history = HistoryReader::new(self.newest_history());
-        let fees = self.prices.recent(&history, self.view().confirmed.slot(), accounts);
-        fees.into_iter()
-            .filter_map(|(slot, fee)| Some((self.number(slot)?, fee)))
-            .collect()
-    }
-
-    fn block_prices(&self) -> Vec<(Slot, Arc<BlockPrices>)> {
-        let history = HistoryReader::new(self.newest_history());
-        let blocks = self.prices.blocks(&history, self.view().confirmed.slot());
-        blocks
-            .into_iter()
-            .filter_map(|(slot, prices)| Some((self.number(slot)?, prices)))
-            .collect()
+        let blocks = self.prices.blocks(&history, self.view().confirmed.slot())?;
+        let numbered = |(slot, prices)| Some((self.number(slot)?, prices));
+        Ok(blocks.into_iter().filter_map(numbered).collect())
     }
 
     fn numbered_tower(&self) -> TowerFacts {

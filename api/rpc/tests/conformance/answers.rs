@@ -248,13 +248,8 @@ fn blockhashes_and_fees() {
     check("getStakeMinimumDelegation", json!([]), at(160, json!(1)));
     check(
         "getRecentPrioritizationFees",
-        json!([[text(2)]]),
-        json!([{ "slot": 160, "prioritizationFee": 1 }]),
-    );
-    check(
-        "getRecentPrioritizationFees",
         json!([]),
-        json!([{ "slot": 160, "prioritizationFee": 0 }]),
+        json!([156, 157, 158, 160, 161].map(|slot| json!({ "slot": slot, "prioritizationFee": 0 }))),
     );
 }
 
@@ -312,8 +307,13 @@ fn the_largest_accounts_come_first() {
 #[test]
 fn prices_are_told_for_every_recent_block_up_to_the_confirmed_one() {
     let prices = Prices::default();
-    let slots = |confirmed| prices.recent(&sundog_rpc::Chain::history(&Fake::default()), Slot::new(confirmed), &[]);
-    assert_eq!(slots(158).last(), Some(&(Slot::new(158), 0)));
+    let fake = Fake::default();
+    let slots = |confirmed| {
+        prices
+            .blocks(&sundog_rpc::Chain::history(&fake), Slot::new(confirmed))
+            .unwrap()
+    };
+    assert_eq!(slots(158).last().unwrap().0, Slot::new(158));
     assert!(slots(160).len() > slots(158).len());
 }
 

@@ -270,6 +270,8 @@ pub(crate) struct Fake {
     pub banks: Mutex<[Arc<FakeBank>; 3]>,
     pub leaders: Arc<Leaders>,
     pub blocks: BTreeMap<Slot, (Commitment, Block)>,
+    /// A block that the ledger cannot decode.
+    pub corrupt: Option<Slot>,
     pub statuses: Mutex<BTreeMap<Signature, SignatureStatus>>,
     pub submitted: Mutex<Vec<Submission>>,
     pub room: usize,
@@ -309,6 +311,7 @@ impl Default for Fake {
             banks: Mutex::new([163, 161, 160].map(|slot| Arc::new(FakeBank::new(slot)))),
             leaders: Arc::new(leaders),
             blocks: BTreeMap::from(blocks),
+            corrupt: None,
             statuses: Mutex::default(),
             submitted: Mutex::default(),
             room: 1,
@@ -436,9 +439,6 @@ impl Chain for Fake {
         };
         vec![sample; limit.min(2)]
     }
-    fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
-        vec![(Slot::new(160), accounts.len() as u64)]
-    }
     fn tower(&self) -> TowerFacts {
         TowerFacts {
             identity: key(1).to_string(),
@@ -526,6 +526,9 @@ impl History for &Fake {
         self.blocks.get(&slot).map(|(commitment, _)| *commitment)
     }
     fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
+        if self.corrupt == Some(slot) {
+            return Err(LedgerError::Corrupt { what: "a block" });
+        }
         Ok(self.blocks.get(&slot).map(|(_, block)| block.clone()))
     }
     fn block_time(&self, slot: Slot) -> Result<Option<i64>, LedgerError> {

@@ -69,6 +69,29 @@ fn market() -> Fake {
 }
 
 #[test]
+fn without_a_percentile_each_block_has_the_lowest_price_that_landed_for_the_accounts() {
+    let newest = |keys: &[String]| market().result(TRITON, json!([keys]))[4].clone();
+    assert_eq!(newest(&[]), json!({ "slot": 161, "prioritizationFee": 300 }));
+    assert_eq!(newest(&[key(2).to_string()])["prioritizationFee"], 40_000);
+}
+
+#[test]
+fn an_unreadable_block_fails_an_estimate_instead_of_lowering_it() {
+    let fake = Fake {
+        corrupt: Some(Slot::new(161)),
+        ..market()
+    };
+    let keys = [key(2).to_string()];
+    for (method, params) in [
+        (TRITON, json!([keys])),
+        (HELIUS, json!([{ "accountKeys": keys }])),
+        (QUICKNODE, json!([{ "api_version": 2 }])),
+    ] {
+        assert_eq!(fake.error(method, params)["code"], -32_603, "{method}");
+    }
+}
+
+#[test]
 fn helius_gives_the_higher_of_the_global_and_the_local_percentile() {
     let cases = [
         (1, json!({}), 300.0),

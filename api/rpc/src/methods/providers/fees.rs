@@ -52,25 +52,21 @@ pub(crate) fn get_recent_prioritization_fees(chain: &dyn Chain, mut params: Para
     };
     let accounts = parse_addresses(&texts, AGAVE_ACCOUNTS_MAX)?;
 
-    let prices = match percentile {
-        None => chain.prioritization_fees(&accounts),
-        Some(basis_points @ 1..=10_000) => {
-            let blocks = chain.block_prices().into_iter();
-            blocks
-                .map(|(slot, block)| (slot, block.to_write(&accounts, basis_points as u16)))
-                .collect()
-        }
+    // Agave reports the lowest price that landed.
+    let basis_points = match percentile {
+        None => 0,
+        Some(basis_points @ 1..=10_000) => basis_points as u16,
         Some(_) => {
             return Err(RpcError::invalid_params(
                 "percentile must be between 1 and 10000; 5000 is the median",
             ));
         }
     };
-    let entry = |(slot, price): (Slot, u64)| RpcPrioritizationFee {
+    let entry = |(slot, block): (Slot, Arc<BlockPrices>)| RpcPrioritizationFee {
         slot: slot.get(),
-        prioritization_fee: price,
+        prioritization_fee: block.to_write(&accounts, basis_points),
     };
-    to_json(Vec::from_iter(prices.into_iter().map(entry)))
+    to_json(Vec::from_iter(chain.block_prices()?.into_iter().map(entry)))
 }
 
 /// The newest blocks: as many as an option asks for, or else `max`.
@@ -87,7 +83,7 @@ fn last_blocks(
         )));
     }
     Ok(chain
-        .block_prices()
+        .block_prices()?
         .into_iter()
         .rev()
         .take(count)

@@ -19,6 +19,8 @@ pub(crate) struct Forks {
     pub(super) root: u64,
     /// The node's root. The cache stays one move behind it, because readers at `finalized` still arrive for that bank.
     newest_root: u64,
+    /// A root to which the cache could not be pruned. The banks in its way are retired, so their leases soon end.
+    awaited: Option<u64>,
 }
 
 struct Block {
@@ -79,6 +81,7 @@ impl Forks {
             blocks: BTreeMap::from([(root, block)]),
             root,
             newest_root: root,
+            awaited: None,
         }
     }
 
@@ -103,14 +106,28 @@ impl Forks {
         }
     }
 
-    /// Notes the node's new root, and retires the banks that do not descend from the one before it. Returns that slot if
-    /// the cache may now be pruned to it; call [`Self::set_root`] then. Otherwise a later root makes up for it.
+    /// Notes the node's new root, and retires the banks that do not descend from the one before it. Returns the slot to
+    /// which the cache may now be pruned, if any; call [`Self::set_root`] then.
     pub(super) fn retire_for(&mut self, newest_root: u64) -> Option<u64> {
         if newest_root <= self.newest_root {
             return None;
         }
         let root = std::mem::replace(&mut self.newest_root, newest_root);
+        if self.retire_outside(root) {
+            self.awaited = None;
+            return Some(root);
+        }
 
+        // Overlapping simulations may hold some bank at every move, so the cache also takes the smaller steps.
+        let awaited = *self.awaited.get_or_insert(root);
+        if awaited == root || !self.retire_outside(awaited) {
+            return None;
+        }
+        self.awaited.replace(root)
+    }
+
+    /// Retires the banks that do not descend from `root`, and returns whether none of them has a lease.
+    fn retire_outside(&self, root: u64) -> bool {
         let kept = self.subtree(root);
         let mut is_unused = true;
         for (slot, block) in &self.blocks {
@@ -120,7 +137,7 @@ impl Forks {
                 is_unused &= member.retire();
             }
         }
-        is_unused.then_some(root)
+        is_unused
     }
 
     /// Forgets the blocks that do not descend from the slot to which the cache was pruned.
@@ -158,5 +175,31 @@ impl Forks {
             }
         }
         subtree
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cache_follows_the_root_although_each_move_finds_a_lease_in_its_way() {
+        let members = Vec::from_iter((0..20).map(|_| Arc::<Member>::default()));
+        let mut forks = Forks::new(0, &members[0]);
+        for (parent, [older, member]) in (0..).zip(members.array_windows()) {
+            assert_eq!(forks.join(parent + 1, member, (parent, older)), Joined::New);
+        }
+        assert_eq!(forks.retire_for(1), Some(0));
+
+        for (oldest, member) in (0..18).zip(&members) {
+            let _lease = member.lease().unwrap();
+            if let Some(root) = forks.retire_for(oldest + 2) {
+                forks.set_root(root);
+            }
+            assert_eq!(
+                forks.root, oldest,
+                "it is pruned up to the leased bank, and not past it"
+            );
+        }
     }
 }

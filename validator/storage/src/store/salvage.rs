@@ -61,13 +61,7 @@ impl Salvage {
     pub fn repair(self, through: Option<Slot>) -> anyhow::Result<BTreeSet<Slot>> {
         let ledger = Ledger::new(self.store());
         ledger.clean_up_below(through.map_or(Slot::ZERO, Slot::next))?;
-        loop {
-            let purge = ledger.purge(PURGE_ROWS)?;
-            if purge.is_empty() {
-                break;
-            }
-            self.store.commit(&purge, true)?;
-        }
+        while self.purge_some(&ledger, PURGE_ROWS)? {}
 
         // Replay restores everything about an unrooted block except its shreds.
         let (mut batch, mut lost) = (Batch::default(), BTreeSet::new());
@@ -94,6 +88,16 @@ impl Salvage {
         self.store.synced.sync_all()?;
         Ok(lost)
     }
+
+    /// Removes about `rows` rows of the blocks that are cleaned up. Returns whether there were any.
+    fn purge_some(&self, ledger: &Ledger, rows: usize) -> anyhow::Result<bool> {
+        let purge = ledger.purge(rows)?;
+        if purge.is_empty() {
+            return Ok(false);
+        }
+        self.store.commit(&purge, true)?;
+        Ok(true)
+    }
 }
 
 /// Puts every block of a stopped node that is not damaged into a backup that commands can read, and returns its path.
@@ -116,15 +120,13 @@ mod tests {
         [&slot.to_be_bytes()[..], &[0; 4]].concat()
     }
 
-    /// Flips a bit in one of five blocks, or removes their segment. Checks which blocks a repair keeps.
-    #[track_caller]
-    fn check(flipped: Option<u64>, kept: &[u64], is_dirty: bool) {
-        let directory = tempfile::tempdir().unwrap();
-        let (path, mut batch) = (directory.path().join("ledger"), Batch::default());
-        blank::install(&path).unwrap();
+    /// Flips a bit in one of five blocks, or removes their segment.
+    fn create_damaged(path: &Path, flipped: Option<u64>) {
+        let mut batch = Batch::default();
+        blank::install(path).unwrap();
         (1..=5).for_each(|slot| batch.put(Space::FecSets, key(slot), vec![7; 100]));
         batch.put(Space::Accounts, vec![1], vec![1; 100]);
-        let store = FjallStore::open(&path).unwrap();
+        let store = FjallStore::open(path).unwrap();
         store.commit(&batch, true).unwrap();
 
         let segment = path.join("segments/0");
@@ -137,7 +139,15 @@ mod tests {
             fs::remove_file(&segment).unwrap();
         }
         drop(store);
-        assert!(FjallStore::open(&path).is_err());
+        assert!(FjallStore::open(path).is_err());
+    }
+
+    /// Checks which blocks a repair keeps.
+    #[track_caller]
+    fn check(flipped: Option<u64>, kept: &[u64], is_dirty: bool) {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("ledger");
+        create_damaged(&path, flipped);
 
         let backup = back_up_intact_blocks(&path).unwrap();
         let salvage = Salvage::open(&path).unwrap();
@@ -168,5 +178,33 @@ mod tests {
         check(Some(2), &[3, 4, 5], false);
         check(Some(4), &[1, 2, 3, 5], true);
         check(None, &[], true);
+    }
+
+    #[test]
+    fn a_repair_that_is_killed_at_any_step_has_cleaned_up_its_blocks_and_can_be_finished() {
+        let mut rows_left = BTreeSet::new();
+        for steps in 0..=3 {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path().join("ledger");
+            create_damaged(&path, Some(ROOT.get()));
+            {
+                let killed = Salvage::open(&path).unwrap();
+                let ledger = Ledger::new(killed.store());
+                ledger.clean_up_below(ROOT.next()).unwrap();
+                for _ in 0..steps {
+                    assert!(killed.purge_some(&ledger, 1).unwrap());
+                }
+            }
+
+            let salvage = Salvage::open(&path).unwrap();
+            assert_eq!(Ledger::new(salvage.store()).available_from().unwrap(), ROOT.next());
+            rows_left.insert(salvage.store().keys(Space::FecSets, &[], &[9], 9).unwrap().len());
+
+            let through = salvage.damaged_slots().last().copied();
+            assert_eq!(salvage.repair(through).unwrap(), [].into());
+            let kept = FjallStore::open(&path).unwrap().keys(Space::FecSets, &[], &[9], 9);
+            assert_eq!(kept.unwrap(), [key(4), key(5)]);
+        }
+        assert!(rows_left.len() > 2, "some kills were in the middle of the purge");
     }
 }

@@ -93,7 +93,10 @@ impl Generator {
     }
 
     fn try_generate(&mut self, chain: &dyn ChainView) -> Option<Generated> {
-        let previous = self.sent.front().map(|sent| sent.transaction.message.static_account_keys());
+        let previous = self
+            .sent
+            .front()
+            .map(|sent| sent.transaction.message.static_account_keys());
         let mut scene = Scene::new(&mut self.rng, &mut self.cast, chain, previous.unwrap_or_default());
         let mut instructions: Vec<Instruction> = Vec::new();
         let mut purposes = Vec::new();

@@ -42,6 +42,7 @@ pub(super) const ACTIONS: &[Action] = &[
     ("program upgraded", 6, upgrade),
     ("program extended", 2, extend),
     ("program closed", 2, close),
+    ("payment to a closed program", 150, pay_closed),
     ("program moved to loader 4", 1, migrate),
     ("program retracted or deployed by loader 4", 8, toggle),
     ("program called", 14, call),
@@ -123,6 +124,16 @@ fn close(scene: &mut Scene<'_>) -> Instructions {
     let mut instruction = scene.call(LOADER, &CLOSE, &[data, scene.payer], &[scene.authority]);
     instruction.accounts.push(AccountMeta::new(program, false));
     Some(vec![instruction])
+}
+
+/// Such a payment loads the program's data account as soon as somebody creates one.
+fn pay_closed(scene: &mut Scene<'_>) -> Instructions {
+    let (program, _) = upgradeable(scene).filter(|(_, data)| scene.chain.account(data).is_none())?;
+    Some(vec![solana_system_interface::instruction::transfer(
+        &scene.payer,
+        &program,
+        1,
+    )])
 }
 
 fn migrate(scene: &mut Scene<'_>) -> Instructions {

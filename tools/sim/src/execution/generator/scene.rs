@@ -49,7 +49,12 @@ pub(super) struct Scene<'a> {
 }
 
 impl<'a> Scene<'a> {
-    pub(super) fn new(rng: &'a mut ChaCha8Rng, cast: &'a mut Cast, chain: &'a dyn ChainView, previous: &'a [Pubkey]) -> Self {
+    pub(super) fn new(
+        rng: &'a mut ChaCha8Rng,
+        cast: &'a mut Cast,
+        chain: &'a dyn ChainView,
+        previous: &'a [Pubkey],
+    ) -> Self {
         let kind = match rng.gen_range(0..100) {
             0..6 => Kind::Scratch,
             6..8 => Kind::Nonce,

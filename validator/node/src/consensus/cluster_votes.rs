@@ -8,7 +8,7 @@ use super::chain_view::ChainView;
 use crate::replay::bank_forks::BankForks;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_types::{
-    Now, Pubkey, Slot, StakeThreshold,
+    Epoch, Now, Pubkey, Slot, StakeThreshold,
     schedule::{LEADER_WINDOW_SLOTS, Leaders},
 };
 
@@ -18,6 +18,8 @@ const BEHIND_SLOTS: u64 = 32;
 const TIMEOUT_SLOTS: u32 = 16;
 /// Repair and bulk sync need this long to deliver their first block, however short slots are.
 const TIMEOUT_MIN: Duration = Duration::from_secs(3);
+/// A claim lapses unless a peer repeats it within this time. A halted cluster resends its votes every ten seconds.
+const CLAIM_LIFETIME: Duration = Duration::from_secs(30);
 /// How far a leader's blocks may be ahead of the votes: the two windows that it reserves at a time.
 const UNVOTED_SLOTS: u64 = 2 * LEADER_WINDOW_SLOTS;
 
@@ -55,16 +57,22 @@ pub(crate) enum Lag {
     GaveUp,
 }
 
+#[derive(Clone, Copy)]
+struct Claim {
+    slot: Slot,
+    heard: Now,
+}
+
 #[derive(Default)]
 pub(crate) struct ClusterVotes {
-    /// The slot of the latest vote of each staked vote account.
+    /// The slot of the latest vote of each vote account that has stake in the root's epoch or a later one.
     pub(crate) latest: BTreeMap<Pubkey, Slot>,
     /// The highest slot that the votes show to exist.
     pub(crate) highest_seen: Slot,
     /// Under Alpenglow, the highest slot with a finalization certificate, whether or not this node has its block.
     pub(super) finalized: Slot,
     /// Under Alpenglow, the highest slot that a temporary node has heard of, without any proof.
-    pub(super) claimed: Slot,
+    claimed: Option<Claim>,
     /// Under Alpenglow, when a peer last sent a vote or a certificate, even one that was of no use.
     pub(super) last_message: Option<Now>,
     /// The highest slot of each staked vote account's votes of any kind, until `first_voted` is known.
@@ -72,6 +80,8 @@ pub(crate) struct ClusterVotes {
     /// Where over a third of the stake was when this node had first heard the votes of over two thirds.
     first_voted: Option<Slot>,
     catch_up: CatchUp,
+    /// The root's epoch when the accounts without stake were last forgotten.
+    pruned_in: Epoch,
 }
 
 impl ClusterVotes {
@@ -109,10 +119,33 @@ impl ClusterVotes {
     /// it fetches is verified all the same.
     pub(crate) fn sync_target(&self, forks: &BankForks, leaders: &Leaders) -> Slot {
         let proven = self.proven_tip(forks);
-        if self.claimed >= leaders.known_end() {
-            self.claimed.max(proven)
-        } else {
-            proven
+        match self.claimed {
+            Some(claim) if claim.slot >= leaders.known_end() => claim.slot.max(proven),
+            _ => proven,
+        }
+    }
+
+    /// Notes a slot that a peer has named without proof.
+    pub(super) fn claim(&mut self, now: Now, slot: Slot) {
+        if self.claimed.is_none_or(|claim| slot >= claim.slot) {
+            self.claimed = Some(Claim { slot, heard: now });
+        }
+    }
+
+    /// Forgets a lapsed claim, and once in each epoch, the vote accounts that have lost their stake.
+    fn forget_stale(&mut self, now: Now, forks: &BankForks) {
+        self.claimed.take_if(|claim| now.since(claim.heard) > CLAIM_LIFETIME);
+
+        let root = forks.root_bank();
+        if root.epoch() == self.pruned_in {
+            return;
+        }
+        self.pruned_in = root.epoch();
+
+        let epochs = std::iter::successors(Some(root.epoch()), |epoch| Some(epoch.next()));
+        let fixed = Vec::from_iter(epochs.map_while(|epoch| root.epoch_stakes(epoch)));
+        for votes in [&mut self.latest, &mut self.heard] {
+            votes.retain(|account, _| fixed.iter().any(|stakes| stakes.of_vote_account(account) > 0));
         }
     }
 
@@ -147,6 +180,8 @@ impl ClusterVotes {
 
     /// Sets `first_voted` once enough stake was heard, and checks whether the gap to the cluster is still shrinking.
     pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &BankForks) {
+        self.forget_stale(now, forks);
+
         if self.first_voted.is_none() {
             let stakes = forks.root_bank().current_epoch_stakes();
             let heard: Vec<_> = self
@@ -202,6 +237,43 @@ pub(crate) fn highest_slot_of(mut progress: Vec<(Slot, u64)>, threshold: StakeTh
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::Fixture;
+
+    #[test]
+    fn a_claim_sets_the_sync_target_only_while_a_peer_repeats_it() {
+        let fixture = Fixture::alpenglow(&[1_000]);
+        let [real, false_claim] = [1, 2].map(|more| fixture.schedules.leaders.known_end().saturating_add(more * 1_000));
+        let mut votes = ClusterVotes::default();
+        let mut target_at = |second, claimed| {
+            let now = Now::default().after(Duration::from_secs(second));
+            votes.track_lag(now, Duration::from_millis(400), &fixture.forks);
+            votes.claim(now, claimed);
+            votes.sync_target(&fixture.forks, &fixture.schedules.leaders)
+        };
+
+        assert_eq!(target_at(0, false_claim), false_claim);
+        assert_eq!(target_at(25, false_claim), false_claim);
+        assert_eq!(target_at(50, real), false_claim);
+        assert_eq!(target_at(60, real), real);
+        assert_eq!(target_at(100, Slot::ZERO), Slot::ZERO);
+    }
+
+    #[test]
+    fn accounts_without_stake_are_forgotten_in_the_next_epoch() {
+        let fixture = Fixture::new(&[1_000]);
+        let stakes = fixture.forks.root_bank().current_epoch_stakes();
+        let staked = *stakes.by_vote_account.keys().next().unwrap();
+        let mut votes = ClusterVotes {
+            pruned_in: fixture.forks.root_bank().epoch().next(),
+            ..ClusterVotes::default()
+        };
+        for account in (0..=255).map(|byte| Pubkey::new_from_array([byte; 32])).chain([staked]) {
+            votes.add(account, Slot::new(1));
+        }
+
+        votes.track_lag(Now::default(), Duration::from_millis(400), &fixture.forks);
+        assert!(votes.latest.keys().eq([&staked]) && votes.heard.keys().eq([&staked]));
+    }
 
     /// Feeds one gap a second, with a timeout of three.
     fn times_out(gaps: &[u64]) -> bool {

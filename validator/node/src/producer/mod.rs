@@ -268,6 +268,8 @@ impl BlockProducer {
         let &LeaderSlot { slot, parent, ends, .. } = leader_slot;
         let frozen = view.forks.get(parent).expect("consensus builds on a frozen block");
         let length = frozen.bank.slot_time(slot).duration;
+        let is_on_fork = |block| view.forks.ancestor_not_above(parent, block) == Some(block);
+        self.batcher.scheduler.set_fork(view.forks.root(), is_on_fork);
         self.batcher.begin_block(slot, SlotPlan { parent, ends, length }, pool);
 
         let leader = view.config.identity;

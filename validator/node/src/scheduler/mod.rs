@@ -109,6 +109,11 @@ impl Scheduler {
         }
     }
 
+    /// Notes which blocks above the root the next block builds on. Only their work can hold its transactions back.
+    pub(crate) fn set_fork(&mut self, root: Slot, is_on_fork: impl Fn(Slot) -> bool) {
+        self.debt.set_fork(root, is_on_fork);
+    }
+
     /// Notes that consensus wants the block to end. Only the queues that are owed a batch still get one.
     pub(crate) const fn time_up(&mut self) {
         self.turns.is_time_up = true;

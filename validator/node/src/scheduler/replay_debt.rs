@@ -3,7 +3,7 @@
 //! A leader cannot time its followers, but their votes show how far they are. If it kept adding work while they fall
 //! behind, confirmations would trail by as long as the load lasts.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 use sundog_types::{
     Now, Slot,
     bounded::{BoundedMap, Evict},
@@ -20,12 +20,15 @@ const VOTING_SLOTS: u32 = 8;
 pub(crate) struct ReplayDebt {
     /// How long each block's transactions took here, and when the last of them finished.
     blocks: BoundedMap<Slot, (Duration, Now)>,
+    /// Those of them that the leader's block does not build on. No vote for that block would ever confirm them.
+    abandoned: BTreeSet<Slot>,
 }
 
 impl Default for ReplayDebt {
     fn default() -> Self {
         Self {
             blocks: BoundedMap::new(BLOCKS_MAX, Evict::Lowest),
+            abandoned: BTreeSet::new(),
         }
     }
 }
@@ -36,6 +39,11 @@ impl ReplayDebt {
             *total += took;
             *finished = now;
         }
+    }
+
+    pub(crate) fn set_fork(&mut self, root: Slot, is_on_fork: impl Fn(Slot) -> bool) {
+        let unrooted = self.blocks.range(root.next()..).map(|(slot, _)| *slot);
+        self.abandoned = unrooted.filter(|slot| !is_on_fork(*slot)).collect();
     }
 
     /// The blocks that are still waited for, with the time that their work took here.
@@ -69,6 +77,10 @@ impl ReplayDebt {
         let mut before_parent = Duration::ZERO;
         let mut total = Duration::ZERO;
         for (slot, took) in self.unconfirmed(now, confirmed, slot_time) {
+            if self.abandoned.contains(&slot) {
+                continue;
+            }
+
             // The votes for the parent are normally still on their way.
             if slot < parent {
                 before_parent += took;

@@ -177,6 +177,18 @@ fn a_leader_waits_until_older_work_is_confirmed_but_not_through_a_partition() {
 }
 
 #[test]
+fn work_on_an_abandoned_fork_holds_no_transaction_back() {
+    let mut scheduler = begun(&[Transactions]);
+    let [root, busy] = [998, 999].map(Slot::new);
+    scheduler.replayed(at(0), busy, ms(300));
+
+    scheduler.set_fork(root, |slot| slot != busy);
+    assert_eq!(scheduler.budget(at(0), Transactions, root).err(), None);
+    scheduler.set_fork(root, |_| true);
+    assert_eq!(scheduler.budget(at(0), Transactions, root).err(), Some(Wait::Followers));
+}
+
+#[test]
 fn the_wait_for_a_block_begins_when_the_followers_could_have_replayed_the_one_before() {
     let mut scheduler = begun(&[Transactions]);
     for slot in [998, 999] {

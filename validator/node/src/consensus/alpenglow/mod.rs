@@ -383,7 +383,7 @@ impl Alpenglow {
         }
         let ranks = ranks_of_slot_or_root(&self.votor, message.slot(), chain);
         if ranks.is_some_and(|ranks| transport::is_temporary_node(ranks, chain)) {
-            self.votes.claimed = self.votes.claimed.max(message.slot());
+            self.votes.claim(chain.now, message.slot());
         }
         self.transport.enqueue(from, message, &self.votor, chain)
     }

@@ -40,7 +40,7 @@ impl Reserve {
 
         let newest = chain.forks.get(chain.forks.highest()).expect("the root is frozen");
         if newest.bank.current_epoch_stakes().of_node(&node) > 0 {
-            self.raise(node, highest);
+            self.raise(node, highest, chain.root);
         }
     }
 
@@ -80,7 +80,12 @@ impl Reserve {
             || is_tied(tip, caught_up, stakes.total(), chain)
     }
 
-    fn raise(&mut self, node: Pubkey, slot: Slot) {
+    fn raise(&mut self, node: Pubkey, slot: Slot, root: Slot) {
+        // Only slots above the root matter, so the nodes that announced nothing since then make room.
+        if self.announced.len() == NODES_MAX && !self.announced.contains_key(&node) {
+            self.announced.retain(|_, highest| *highest > root);
+        }
+
         if let Some(highest) = self.announced.get_or_insert_with(node, || slot) {
             *highest = slot.max(*highest);
         }
@@ -167,17 +172,20 @@ mod tests {
     }
 
     #[test]
-    fn a_full_table_refuses_new_nodes_and_still_updates_known_ones() {
+    fn a_full_table_takes_new_nodes_once_the_root_has_passed_the_old_ones() {
         let node = |number: usize| Pubkey::try_from([number.to_be_bytes(); 4].concat()).expect("32 bytes");
         let mut reserve = Reserve::default();
         for number in 0..=NODES_MAX {
-            reserve.raise(node(number), Slot::new(5));
+            reserve.raise(node(number), Slot::new(5), Slot::ZERO);
         }
-        reserve.raise(node(0), Slot::new(9));
-        reserve.raise(node(0), Slot::new(7));
+        reserve.raise(node(0), Slot::new(9), Slot::ZERO);
+        reserve.raise(node(0), Slot::new(7), Slot::ZERO);
         assert_eq!(
             [0, NODES_MAX].map(|number| reserve.announced.get(&node(number))),
             [Some(&Slot::new(9)), None]
         );
+
+        reserve.raise(node(NODES_MAX), Slot::new(8), Slot::new(5));
+        assert!(reserve.announced.keys().copied().eq([0, NODES_MAX].map(node)));
     }
 }

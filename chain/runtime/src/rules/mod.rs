@@ -6,7 +6,7 @@ mod slot_time;
 mod table;
 
 pub(crate) use slot_time::{SlotLimits, SlotTimes};
-pub use slot_time::{SlotTime, slot_time_gates};
+pub use slot_time::{SlotTime, limit_gates, possible_account_limits, slot_time_gates};
 pub use table::{KnownGate, MAINNET_DATE, Support};
 
 use crate::genesis::GenesisConfig;

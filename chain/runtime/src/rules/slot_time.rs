@@ -39,6 +39,30 @@ pub fn slot_time_gates() -> impl Iterator<Item = (Pubkey, Duration)> {
         .map(|(gate, ms, _)| (gate, Duration::from_millis(ms)))
 }
 
+/// The gates that change the compute limits of a block.
+pub fn limit_gates() -> impl Iterator<Item = Pubkey> {
+    let raising = [gates::raise_account_cu_limit::ID, gates::raise_block_limits_to_100m::ID];
+    raising.into_iter().chain(slot_time_gates().map(|(gate, _)| gate))
+}
+
+/// The compute units that may write one account on a chain with these [`limit_gates`], largest first. Which of them
+/// applies depends on the slot time that is in effect.
+pub fn possible_account_limits(has_gate: impl Fn(&Pubkey) -> bool) -> Vec<u64> {
+    let active: Active = limit_gates().filter(&has_gate).map(|gate| (gate, 0)).collect();
+    let reductions = REDUCTIONS.into_iter().rev().filter(|(gate, ..)| has_gate(gate));
+
+    let mut limits = Vec::new();
+    for limit_ms in std::iter::once(FULL_MS).chain(reductions.map(|(_, ms, _)| ms)) {
+        let time = SlotTime {
+            limit_ms,
+            ..SlotTime::of_genesis(Duration::ZERO, None, 0.0)
+        };
+        limits.push(time.limits(&active).account);
+    }
+    limits.dedup();
+    limits
+}
+
 /// How fast the chain runs at some slot.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct SlotTime {
@@ -234,6 +258,20 @@ mod tests {
         assert_eq!(times.elapsed(97, 101), Duration::from_millis(2 * 400 + 2 * 200));
         assert_eq!([times.elapsed(5, 5), times.elapsed(6, 5)], [Duration::ZERO; 2]);
         assert_eq!(times.years(0, 300), 100.0 / 1_000.0 + 200.0 / 157_784_629.968);
+    }
+
+    #[test]
+    fn every_gate_for_shorter_slots_adds_a_possible_account_limit() {
+        assert_eq!(
+            possible_account_limits(|_| true),
+            [40, 35, 30, 25, 20].map(|millions| millions * 1_000_000)
+        );
+        let some = [gates::raise_account_cu_limit::ID, gates::reduce_slot_time_to_300ms::ID];
+        assert_eq!(
+            possible_account_limits(|gate| some.contains(gate)),
+            [24_000_000, 18_000_000]
+        );
+        assert_eq!(possible_account_limits(|gate| *gate == some[1]), [12_000_000]);
     }
 
     #[test]

@@ -19,6 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_client::Preflight;
+use sundog_runtime::rules::{limit_gates, possible_account_limits};
 use sundog_types::{Hash, Pubkey, lock, transaction::encode_transaction};
 
 /// Bids that wait for a block. One block without a bid lets a cheap transaction in, so every leader must hold enough of
@@ -46,10 +47,6 @@ const ED25519_UNITS: u64 = 2_400;
 const WRITE_LOCK_UNITS: u64 = 300;
 /// A bid's own signature, requested units, data and loaded accounts, rounded up.
 const FIXED_UNITS: u64 = 1_200;
-
-/// The feature gates that raise the compute limits of an account and of a block.
-const RAISE_ACCOUNT_LIMIT: &str = "htsptAwi2yRoZH83SKaUXykeZGtZHgxkS2QwW1pssR8";
-const RAISE_BLOCK_LIMIT: &str = "P1BCUMpAC7V2GRBRiJCNUgpMyWZhoqt3LKo712ePqsz";
 
 /// Congests accounts for this many blocks. Returns one of them once the first bid is confirmed, or `None` if other
 /// accounts are congested already.
@@ -171,17 +168,57 @@ impl Bidder {
         let shared = Arc::clone(&self.shared);
         let Shared { pool, clock, .. } = &*shared;
         fund(pool, clock, &self.payer.pubkey(), BIDDER_LAMPORTS)?;
-        let limit = account_limit(pool)?;
+        self.units = self.find_limit()?;
+        let has_landed = clock.wait_until(START_WAIT_BLOCKS, || self.top_up().is_some_and(|landed| landed > 0));
+        has_landed.then_some(())
+    }
 
-        // The feature gate for 200 ms slots halves the limit, and a bid above the limit never lands.
-        for units in [limit, limit / 2] {
-            self.units = units;
-            self.waiting.clear();
-            if clock.wait_until(START_WAIT_BLOCKS, || self.top_up().is_some_and(|landed| landed > 0)) {
-                return Some(());
-            }
+    /// The compute units that may write one account in a block. A gate for shorter slots lowers them only some time after
+    /// its activation, and not on every chain. A bid above the limit never lands, so one of each size tells.
+    fn find_limit(&mut self) -> Option<u64> {
+        let shared = Arc::clone(&self.shared);
+        let Shared { pool, clock, .. } = &*shared;
+        let gates = Vec::from_iter(limit_gates());
+        let accounts = pool
+            .client(pool.primary)
+            .accounts(&gates, Commitment::Confirmed.into())
+            .ok()?;
+        let limits = possible_account_limits(|id| {
+            gates
+                .iter()
+                .zip(&accounts)
+                .any(|(gate, account)| gate == id && account.is_some())
+        });
+        if let [only] = limits[..] {
+            return Some(only);
         }
-        None
+
+        let blockhash = latest_blockhash(pool)?;
+        let mut signatures = Vec::new();
+        for units in &limits {
+            signatures.push(self.send(*units, blockhash)?);
+        }
+
+        let mut largest = None;
+        clock.wait_until(START_WAIT_BLOCKS, || {
+            let statuses = pool.statuses(pool.primary, &signatures).unwrap_or_default();
+            let confirmed = statuses
+                .into_iter()
+                .position(|status| status.is_some_and(|status| status.is_confirmed()));
+            largest = confirmed.or(largest);
+            largest == Some(0)
+        });
+        Some(limits[largest?])
+    }
+
+    /// Sends a new bid, and returns its signature.
+    fn send(&mut self, units: u64, blockhash: Hash) -> Option<String> {
+        self.bids += 1;
+        let bid = bid(&self.payer, &self.accounts, units, self.bids, blockhash);
+        let pool = &self.shared.pool;
+        pool.client(pool.primary)
+            .send_transaction(&bid, Preflight::Skip, None)
+            .ok()
     }
 
     fn run(mut self) {
@@ -211,12 +248,7 @@ impl Bidder {
         };
         let backlog = blocks_left.clamp(BACKLOG_MIN, backlog_max);
         while (self.waiting.len() as u64) < backlog {
-            self.bids += 1;
-            let bid = bid(&self.payer, &self.accounts, self.units, self.bids, blockhash);
-            let signature = pool
-                .client(pool.primary)
-                .send_transaction(&bid, Preflight::Skip, None)
-                .ok()?;
+            let signature = self.send(self.units, blockhash)?;
             self.waiting.push(signature);
         }
         Some(landed)
@@ -230,21 +262,6 @@ impl Drop for Bidder {
             *lock(&self.shared.market.congestion) = None;
         }
     }
-}
-
-/// The compute units that may write one account in a block.
-fn account_limit(pool: &Pool) -> Option<u64> {
-    let gates = pool
-        .client(pool.primary)
-        .accounts(&[RAISE_ACCOUNT_LIMIT, RAISE_BLOCK_LIMIT], Commitment::Confirmed.into())
-        .ok()?;
-    let raises_account_limit = gates[0].is_some();
-    let raises_block_limit = gates[1].is_some();
-    Some(match (raises_account_limit, raises_block_limit) {
-        (false, _) => 12_000_000,
-        (true, false) => 24_000_000,
-        (true, true) => 40_000_000,
-    })
 }
 
 /// A signed transaction that writes these accounts and costs just under `units`.

@@ -3,7 +3,7 @@
 //! It owns the leaders' addresses, the outgoing batches and the relay budget. Without that budget, any client could use
 //! our staked connections to flood a leader.
 
-use crate::{CHECK_BATCH_MAX, DropReason, Effect, Port};
+use crate::{CHECK_BATCH_MAX, DropReason, Effect, Port, TpuPeers, UNKNOWN_PEER};
 use bytes::Bytes;
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use sundog_types::compact::CompactCollect;
@@ -16,6 +16,9 @@ pub(crate) struct Forwarding {
     budget: Budget,
     /// Filled while one input is handled, and flushed at its end.
     outbox: BTreeMap<(Pubkey, Port), (SocketAddr, Vec<Bytes>)>,
+    pub(crate) tpu_peers: TpuPeers,
+    /// The same as `outbox`, for all of those peers.
+    for_tpu_peers: Vec<Bytes>,
 }
 
 impl Forwarding {
@@ -29,6 +32,8 @@ impl Forwarding {
             addresses: BTreeMap::new(),
             budget,
             outbox: BTreeMap::new(),
+            tpu_peers: TpuPeers::default(),
+            for_tpu_peers: Vec::new(),
         }
     }
 
@@ -51,6 +56,16 @@ impl Forwarding {
         self.send(leaders, Port::TpuForwards, packet)?;
         self.budget.remaining -= 1;
         Ok(())
+    }
+
+    /// Queues a transaction from RPC for the TPU peers, or else for these leaders. Returns whether anybody gets it.
+    pub(crate) fn send_submitted(&mut self, leaders: impl IntoIterator<Item = Pubkey>, packet: &Bytes) -> bool {
+        let has_peers = !self.tpu_peers.addresses.is_empty();
+        if has_peers {
+            self.for_tpu_peers.push(packet.clone());
+        }
+        let is_for_leaders = !has_peers || self.tpu_peers.also_leaders;
+        (is_for_leaders && self.send(leaders, Port::Tpu, packet).is_ok()) || has_peers
     }
 
     /// Queues a packet for each of these leaders whose address we know. Fails if there is none.
@@ -92,6 +107,18 @@ impl Forwarding {
                 });
             }
         }
+
+        for batch in std::mem::take(&mut self.for_tpu_peers).chunks(CHECK_BATCH_MAX) {
+            for addr in &self.tpu_peers.addresses {
+                let mut known = self.addresses.iter();
+                let peer = known.find(|(_, addresses)| addresses.tpu_quic == Some(*addr));
+                out.push(Effect::Forward {
+                    to: peer.map_or(UNKNOWN_PEER, |(identity, _)| *identity),
+                    addr: *addr,
+                    transactions: batch.to_vec(),
+                });
+            }
+        }
     }
 
     pub(crate) fn check_invariants(&self) {
@@ -121,6 +148,41 @@ impl Budget {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_submitted_transaction_goes_to_the_tpu_peers_and_to_the_leaders_only_if_that_is_asked_for() {
+        let at = |port| SocketAddr::from(([127, 0, 0, 1], port));
+        let [leader, partner] = [2, 3].map(|byte| Pubkey::from([byte; 32]));
+        let recipients = |ports: &[u16], also_leaders| {
+            let mut forwarding = Forwarding::new(0);
+            for (identity, port) in [(leader, 2), (partner, 3)] {
+                let tpu_quic = Some(at(port));
+                forwarding.addresses.insert(
+                    identity,
+                    Addresses {
+                        tpu_quic,
+                        ..Addresses::default()
+                    },
+                );
+            }
+            forwarding.tpu_peers = TpuPeers {
+                addresses: ports.iter().map(|port| at(*port)).collect(),
+                also_leaders,
+            };
+            assert!(forwarding.send_submitted([leader], &Bytes::new()));
+
+            let mut out = Vec::new();
+            forwarding.flush(&mut out);
+            Vec::from_iter(out.into_iter().map(|effect| match effect {
+                Effect::Forward { to, addr, .. } => (to, addr.port()),
+                other => panic!("{other:?}"),
+            }))
+        };
+
+        assert_eq!(recipients(&[], false), [(leader, 2)]);
+        assert_eq!(recipients(&[3, 9], false), [(partner, 3), (UNKNOWN_PEER, 9)]);
+        assert_eq!(recipients(&[3], true), [(leader, 2), (partner, 3)]);
+    }
 
     #[test]
     fn only_relayed_packets_that_have_a_leader_use_the_budget() {

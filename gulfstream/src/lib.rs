@@ -65,9 +65,9 @@ pub use container::BUFFER_MAX;
 pub(crate) use container::HELD_SLOTS;
 pub use machine::Gulfstream;
 pub use metrics::{DropReason, Metrics};
-pub use policy::{ForwardingPolicy, TpuRules};
+pub use policy::{ForwardingPolicy, TpuPeers, TpuRules};
 pub(crate) use ports::IngressConfig;
-pub use ports::{Effect, GulfstreamConfig, Input, Port, Source};
+pub use ports::{Effect, GulfstreamConfig, Input, Port, Source, UNKNOWN_PEER};
 pub use price::price;
 pub(crate) use retry_pool::RETRY_SLOTS;
 #[cfg(test)]

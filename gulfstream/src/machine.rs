@@ -9,7 +9,7 @@ use crate::pace::{self, IngressPacer};
 use crate::retry_pool::{RETRIES_PER_CALL_MAX, RetryPool};
 use crate::sigverify::{SigVerify, queues::PacketOrigin};
 use crate::{Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, Step, TransactionTracer};
-use crate::{Contest, Port, TpuRules, VerifiedTransaction, signature_of};
+use crate::{Contest, TpuPeers, TpuRules, VerifiedTransaction, signature_of};
 use crate::{container::TransactionContainer, leaders::UpcomingLeaders, vote_storage::VoteStorage};
 use bytes::Bytes;
 use std::time::Duration;
@@ -67,6 +67,11 @@ impl Gulfstream {
             tracer: TransactionTracer::default(),
             bundles: Bundles::new(me),
         }
+    }
+
+    /// Sends the transactions from RPC to these TPUs from now on.
+    pub fn set_tpu_peers(&mut self, peers: TpuPeers) {
+        self.forwarding.tpu_peers = peers;
     }
 
     /// For fault injection: a transaction from RPC goes only to other leaders, and is not held for our own blocks. The
@@ -377,8 +382,7 @@ impl Gulfstream {
     fn send_submitted(&mut self, now: Now, mut transaction: VerifiedTransaction) {
         transaction.forwarded = self
             .forwarding
-            .send(self.leaders.targets(), Port::Tpu, transaction.packet())
-            .is_ok();
+            .send_submitted(self.leaders.targets(), transaction.packet());
 
         if self.leaders.includes_us() && !self.retry_pool.is_forward_only(&transaction.signature()) {
             if !self.transactions.contains(transaction.packet()) {
@@ -604,6 +608,7 @@ impl Machine for Gulfstream {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Port;
     use crate::samples::{self, Sample};
     use crate::{CHECK_BATCH_MAX, DEDUP_SLOTS, HELD_SLOTS, RETRY_SLOTS, VALID_BLOCKS, samples::check};
     use std::{net::SocketAddr, sync::Arc};

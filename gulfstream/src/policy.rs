@@ -1,5 +1,6 @@
 //! Which leaders a transaction is forwarded to, and when a validator keeps it.
 
+use std::net::SocketAddr;
 use sundog_types::Pubkey;
 
 /// How many leaders get a transaction: the current one and the next, so that it arrives in time even if the current
@@ -20,6 +21,15 @@ pub enum TpuRules {
         /// Whether it relays the transactions of staked clients, as Agave does with `--staked-nodes-overrides`.
         relays_staked: bool,
     },
+}
+
+/// Fixed TPUs for the transactions from RPC: Agave's `--rpc-send-transaction-tpu-peer`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TpuPeers {
+    /// QUIC addresses. Without any, transactions go to the leaders.
+    pub addresses: Vec<SocketAddr>,
+    /// Whether the leaders get them too.
+    pub also_leaders: bool,
 }
 
 /// How far ahead in the leader schedule a validator sends and holds transactions.

@@ -115,7 +115,7 @@ pub enum Effect {
     },
     /// Send transactions to a leader, by QUIC, one stream each.
     Forward {
-        /// The leader's identity.
+        /// The leader's identity, or [`UNKNOWN_PEER`].
         to: Pubkey,
         /// The address at which it accepts them.
         addr: SocketAddr,
@@ -137,6 +137,9 @@ pub enum Effect {
         message: Message,
     },
 }
+
+/// Stands for the identity of a TPU peer whose address gossip does not list. Whoever listens there is accepted.
+pub const UNKNOWN_PEER: Pubkey = Pubkey::new_from_array([0; 32]);
 
 /// How Gulf Stream is set up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

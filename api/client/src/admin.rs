@@ -84,6 +84,9 @@ pub struct AdminFile {
 pub struct RpcService {
     pub address: SocketAddr,
     pub slot_time: Duration,
+    /// Whether the node takes no snapshots. A node of an earlier release does not say.
+    #[serde(default)]
+    pub has_no_snapshots: bool,
 }
 
 impl RpcService {
@@ -93,7 +96,11 @@ impl RpcService {
         if address.ip().is_unspecified() {
             address.set_ip(Ipv4Addr::LOCALHOST.into());
         }
-        Self { address, slot_time }
+        Self {
+            address,
+            slot_time,
+            has_no_snapshots: false,
+        }
     }
 }
 

@@ -43,12 +43,13 @@ function diagnosisAt({ past, moment, ui }) {
 /** The diagnosis and the active faults. Folded, it has two lines, so that the view stays put while causes come and go. */
 function statusBanner(context) {
   const { past, moment, source, ui, set } = context;
-  const { state, since_slot: since, causes, fix, starting } = diagnosisAt(context);
+  const { state, since_slot: since, causes, fix, fix_if_gone: fixIfGone, starting } = diagnosisAt(context);
   const faults = moment.faults();
   // An injected fault already has its badge, unless there is nothing else to say.
   const ranked = causes.toSorted((a, b) => (a.cause === 'injected_fault') - (b.cause === 'injected_fault'));
   const lines = ranked.map(({ cause, text }) => [h('b', {}, `${cause.replaceAll('_', ' ')}: `), withCommands(text)]);
   if (state === 'halted' && !fix.length) lines.push('It may still recover by itself.');
+  if (fixIfGone) lines.push(withCommands(`If that stake is gone for good, run \`${fixIfGone}\`.`));
   if (!lines.length) lines.push(state ? 'Blocks are being confirmed.' : 'There is no diagnosis for this moment.');
   const hidden = lines.length - 1 + Math.max(0, faults.length - FAULTS_SHOWN);
   const isOpen = Boolean(ui.isStatusOpen);

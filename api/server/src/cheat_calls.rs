@@ -17,7 +17,8 @@ const EXTENSION_SCHEMES: [&str; 3] = ["chrome-extension", "moz-extension", "safa
 const SOLANA_EXPLORER: &str = "https://explorer.solana.com";
 
 /// Where a request comes from. Browsers send one `Origin` with every POST and WebSocket, and pages cannot forge it.
-pub(crate) fn origin(headers: &HeaderMap) -> Origin {
+#[must_use]
+pub fn origin(headers: &HeaderMap) -> Origin {
     let mut values = headers.get_all(header::ORIGIN).iter();
     let Some(value) = values.next() else {
         return Origin::Local;

@@ -39,3 +39,5 @@ pub mod operator;
 pub mod served;
 mod turns;
 pub mod websocket;
+
+pub use cheat_calls::origin as origin_of;

@@ -44,6 +44,24 @@ impl State {
 }
 
 impl MemoryStore {
+    /// Another store with the same contents, all of them durable.
+    #[must_use]
+    pub fn copy(&self) -> Self {
+        let state = State {
+            visible: self
+                .state
+                .read()
+                .unwrap_or_else(std::sync::PoisonError::into_inner)
+                .visible
+                .clone(),
+            pending: VecDeque::new(),
+        };
+        Self {
+            state: RwLock::new(state),
+            tenants: Tenants::default(),
+        }
+    }
+
     /// An empty store.
     #[must_use]
     pub fn new() -> Self {

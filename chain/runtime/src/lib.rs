@@ -69,7 +69,10 @@ mod transaction;
 mod undo;
 
 pub use accounts::RootedAccounts;
-pub use bank::{Bank, Executed, MarkerError, RestoreError, Shortfall, Simulation, VoteAccount, snapshot};
+pub use bank::{
+    Bank, DestakeError, Executed, MarkerError, RestoreError, Shortfall, Simulation, VoteAccount, destaking_blockhash,
+    snapshot,
+};
 pub use genesis::GenesisConfig;
 pub use inflation::InflationRate;
 pub use rules::Rules;

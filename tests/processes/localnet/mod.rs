@@ -2,6 +2,7 @@
 
 mod background_start;
 mod cheats;
+mod entrances;
 mod fault_commands;
 mod first_answers;
 mod fork_entrances;

@@ -63,6 +63,46 @@ fn a_daemon_forks_its_source_with_no_key_on_its_command_line_until_surfpool_stop
     }
 }
 
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_new_chain_keeps_the_saves_of_the_last_one() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let sundog = |line: &str| {
+        let mut command = Command::new(program());
+        command
+            .args(line.split(' '))
+            .current_dir(directory.path())
+            .stdin(Stdio::null());
+        let output = command.output().expect("it starts");
+        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        (output.status.success(), said)
+    };
+    let start = format!("surfpool start -p 0 --offline --daemon --no-tui -a {} -q", address(2));
+    let earlier = "localnet --dir .anchor/sundog/earlier-chain-1";
+
+    // Nothing may fail while a daemon runs.
+    let mut steps = Vec::from(
+        [
+            &format!("{start} 7000000"),
+            "localnet --dir .anchor/sundog save funded",
+            "surfpool stop",
+            &format!("{start} 8000000"),
+            "surfpool stop",
+            &format!("{earlier} start --rpc-port 0"),
+            &format!("{earlier} restore funded"),
+        ]
+        .map(sundog),
+    );
+    let cluster =
+        sundog_console::cluster::Cluster::read(&directory.path().join(".anchor/sundog/earlier-chain-1/cluster.json"));
+    let balance = cluster.map(|cluster| Client::new(&cluster.nodes[0].rpc).call("getBalance", &json!([address(2)])));
+    steps.push(sundog(&format!("{earlier} stop")));
+
+    assert!(steps.iter().all(|(is_success, _)| *is_success), "{steps:#?}");
+    assert!(steps[3].1.contains("earlier-chain-1"), "{}", steps[3].1);
+    assert_eq!(balance.unwrap().unwrap()["value"], 7_000_000);
+}
+
 /// The localnet that Anchor starts through the link, in a workspace with one program.
 struct AnchorLocalnet {
     directory: TempDir,

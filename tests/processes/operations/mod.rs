@@ -7,6 +7,7 @@ mod documented_names;
 mod exports;
 mod failover;
 mod foreign_files;
+mod operator_scripts;
 mod private_cluster;
 mod recordings;
 mod released_data;

@@ -174,7 +174,8 @@ fn a_resumed_node_records_its_build_and_a_ledger_that_verifies() {
     let net = directory.path().join("net");
     for _ in 0..2 {
         let mut localnet = start(&net, &["--validators", "1", "--record"]);
-        until("a block is finalized", || localnet.slot(0, "finalized") > 0);
+        // The root is written every 16 blocks. A stop writes it too, but not while the next root is being computed.
+        until("a root is on disk", || localnet.slot(0, "finalized") > 20);
         localnet.down();
     }
     let recording = net.join("node-0/ledger/recordings/2.inputs");

@@ -75,7 +75,8 @@ const OTHERS: &[(&str, &str)] = &[
         "anchor bench compare completions coverage genesis keygen merge relay replay scenario sim",
     ),
     ("", "chart console stake surfpool test"),
-    ("ledger ", "accounts block list renew repair verify"),
+    ("ledger ", "accounts block destake list renew repair verify"),
+    ("validator ", "init"),
     (
         "localnet ",
         "add client dashboard kill logs lose pause power-cut restart restore resume save set-identity start stop",

@@ -91,6 +91,12 @@ fn a_node_starts_from_the_newest_archive_and_never_from_genesis_beside_one() {
     assert!(hosts.file("1/ledger/aside-1").exists() && !hosts.file("1/ledger/aside-2").exists());
     assert!(given.iter().all(|archive| archive.exists()));
 
+    // The archive that a node once started from does not win over the node's own newer one.
+    fs::remove_dir_all(hosts.file("1/ledger")).unwrap();
+    let kept = [give(&hosts, "", &older), give(&hosts, "snapshots", &newer)];
+    assert_eq!(root_at_start(&hosts), slot_of(&newer));
+    assert!(kept.iter().all(|archive| archive.exists()));
+
     fs::remove_dir_all(hosts.file("1/ledger")).unwrap();
     let (given, genesis) = (give(&hosts, "", &newer), hosts.file("genesis.bin"));
     let mut other = files::read_genesis(&genesis).unwrap();

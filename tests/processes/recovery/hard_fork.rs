@@ -158,6 +158,107 @@ fn a_hard_fork_keeps_a_confirmed_payment_or_names_it_when_rolled_back() {
     localnet.down();
 }
 
+/// Loses 60 % of the stake with its ledgers, follows the diagnosis, and finds every finalized payment.
+fn assert_restarts_without_lost_stake(flags: &[&str]) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = Localnet::start(
+        directory.path(),
+        &[&["--fast", "--stakes", "600,250,150"], flags].concat(),
+    );
+    localnet.wait_until_ready();
+    let pay = |byte| {
+        let address = sundog_types::Pubkey::new_from_array([byte; 32]).to_string();
+        let signature = localnet.call(1, "requestAirdrop", &json!([address, 7_000_000_000_u64]));
+        (address, signature.expect("a payment"))
+    };
+    let is_final = |node, (address, _): &(String, _)| balance(&localnet, node, address, "finalized") == 7_000_000_000;
+    let payments = Vec::from_iter((1..=5).map(pay));
+    until("the payments are finalized", || {
+        payments.iter().all(|payment| is_final(0, payment))
+    });
+
+    localnet.ask(&["kill", "0"]);
+    std::fs::remove_dir_all(localnet.ledger(0)).expect("it is removed");
+    until("the diagnosis names the remedy", || {
+        let status = run(&localnet.arguments(&["status"]));
+        (status.stdout + &status.stderr).contains("restart --hard-fork --destake")
+    });
+    let mut ended = run(&localnet.arguments(&["restart", "--hard-fork", "--destake"]));
+    if ended.stderr.contains("are on different forks") {
+        // The others have forked since node 0 died, and its votes are lost. Every payment is below both forks.
+        let earlier = format!("--hard-fork={}", number(&ended.stderr, "slots"));
+        ended = run(&localnet.arguments(&["restart", &earlier, "--destake"]));
+    }
+    assert!(ended.status.success(), "{}", ended.stderr);
+    let said = ended.stdout;
+    for part in ["removed the stake of 1 vote account", "rooting blocks again"] {
+        assert!(said.contains(part), "{said}");
+    }
+
+    let restart = number(&said, "restarted at slot");
+    let later = pay(6);
+    for node in [1, 2] {
+        for payment in &payments {
+            assert!(is_final(node, payment), "node {node}");
+            let transaction = localnet
+                .call(node, "getTransaction", &json!([payment.1]))
+                .expect("a response");
+            assert!(integer(&transaction["slot"]) < restart, "{transaction}");
+        }
+        until("a later payment is finalized", || is_final(node, &later));
+
+        // An indexer that follows the parents gets across the restart, and the clock does not jump.
+        let block = |slot: u64| {
+            localnet
+                .call(node, "getBlock", &json!([slot, {"transactionDetails": "none"}]))
+                .expect("a block")
+        };
+        let (first, parent) = (block(restart), block(integer(&block(restart)["parentSlot"])));
+        assert_eq!(
+            (&first["previousBlockhash"], &first["blockTime"]),
+            (&parent["blockhash"], &parent["blockTime"])
+        );
+
+        let validators = localnet.call(node, "getVoteAccounts", &json!([])).expect("a response");
+        assert_eq!(validators["current"].as_array().map(Vec::len), Some(2), "{validators}");
+    }
+
+    // The node that lost everything follows without stake. A new one joins once there is a state to fetch.
+    localnet.ask(&["restart", "0"]);
+    until("a node is added", || {
+        let added = run(&localnet.arguments(&["add"]));
+        assert!(
+            added.status.success() || added.stderr.contains("cannot join yet"),
+            "{}",
+            added.stderr
+        );
+        added.status.success()
+    });
+    let goal = localnet.slot(1, "finalized");
+    until("both follow", || {
+        [0, 3].iter().all(|node| localnet.slot(*node, "finalized") > goal)
+    });
+    localnet.down();
+    let verified = run(&[
+        "ledger".into(),
+        "verify".into(),
+        localnet.ledger(1).display().to_string(),
+    ]);
+    assert!(verified.status.success(), "{}{}", verified.stdout, verified.stderr);
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn tower_bft_restarts_without_most_of_its_stake() {
+    assert_restarts_without_lost_stake(&[]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn alpenglow_restarts_without_most_of_its_stake() {
+    assert_restarts_without_lost_stake(&["--alpenglow"]);
+}
+
 /// Starts a validator that has the genesis but does not know of the hard fork, and returns how it ended.
 fn stranger_on_the_old_version(localnet: &Localnet, directory: &std::path::Path) -> String {
     std::fs::create_dir_all(directory).expect("a directory");

@@ -217,6 +217,8 @@ fn under_alpenglow_stake_that_runs_is_never_called_offline() {
             (Condition::Halted, cause),
             "{fault}: {halt:#}"
         );
+        let destake = (cause == Cause::StakeOffline).then_some("sundog localnet restart --hard-fork --destake");
+        assert_eq!(halt.fix_if_gone.as_deref(), destake, "{fault}");
         if cause != Cause::StakeOffline {
             assert!(!halt.has(Cause::StakeOffline), "{fault}: {halt:#}");
             operator.run("heal");

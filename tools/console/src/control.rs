@@ -19,6 +19,7 @@ use sundog_client::{
     admin::SetIdentity,
     dashboard::{Outcome, Remote},
 };
+use sundog_faults::hard_fork::HardForkOrder;
 use sundog_faults::{Act, Diversion, FaultCommand, LinkOrder, Order};
 use sundog_os::{kernel::process, usage::disk_space};
 
@@ -58,6 +59,9 @@ pub enum Request {
     HardFork {
         /// The block's slot; if none is given, the newest that is safe.
         slot: Option<u64>,
+        /// Whether the validators that are not running lose their stake.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        destakes: bool,
     },
     /// Halt a node's process.
     Pause { node: usize },
@@ -126,7 +130,7 @@ impl Request {
             Self::Restart { node } => FaultCommand::Act(node, Act::RESTART),
             Self::Pause { node } => FaultCommand::Act(node, Act::Pause),
             Self::Resume { node } => FaultCommand::Act(node, Act::Resume),
-            Self::HardFork { slot } => FaultCommand::HardFork(slot),
+            Self::HardFork { slot, destakes } => FaultCommand::HardFork(HardForkOrder { slot, destakes }),
             Self::Partition { groups } => FaultCommand::Partition(groups),
             Self::Heal => FaultCommand::Heal,
             Self::Link(order) => FaultCommand::Link(order),
@@ -186,7 +190,8 @@ impl Restart {
     pub fn obstacle(&self) -> Option<String> {
         let remedy = self.remedy.as_ref()?;
         Some(format!(
-            "the hard fork is in place, but too little stake is running for the cluster to continue; {remedy}"
+            "the hard fork is in place, but too little stake is running for the cluster to continue; {remedy}; if \
+             that stake is gone for good, run `sundog localnet restart --hard-fork --destake`"
         ))
     }
 }
@@ -418,8 +423,8 @@ pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
 }
 
 /// Asks it to restart the cluster with a hard fork.
-pub fn hard_fork(layout: &Layout, slot: Option<u64>) -> anyhow::Result<Restart> {
-    let response = send(layout, Request::HardFork { slot })?;
+pub fn hard_fork(layout: &Layout, HardForkOrder { slot, destakes }: HardForkOrder) -> anyhow::Result<Restart> {
+    let response = send(layout, Request::HardFork { slot, destakes })?;
     response.restart.context("the localnet did not say where it restarted")
 }
 

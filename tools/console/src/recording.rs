@@ -129,9 +129,10 @@ impl<'a> Details<'a> {
     }
 }
 
-/// Checks a file whose name a command chose for [`write_replay`]. Only an earlier recording may be replaced.
+/// Checks a file whose name a command chose for [`write_replay`]. Only an earlier recording may be replaced. Call it
+/// again once the recording is made.
 pub fn check_replay_file(file: &Path) -> anyhow::Result<()> {
-    Ok(files::check_replaceable(&[meant(file)], "<title>Sundog</title>")?)
+    Ok(files::ChosenFile::new(meant(file), |head| head.contains("<title>Sundog</title>")).check()?)
 }
 
 /// Writes a recording as a page, and says so.

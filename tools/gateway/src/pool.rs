@@ -4,7 +4,7 @@ use crate::Commitment;
 use anyhow::Context as _;
 use axum::{
     body::Body,
-    http::{Request, Response, Uri, header, request::Parts, uri::Authority},
+    http::{HeaderMap, Request, Response, Uri, header, request::Parts, uri::Authority},
 };
 use hyper_util::{
     client::legacy::{self, connect::HttpConnector},
@@ -28,6 +28,8 @@ pub struct Node {
     pub lag: u32,
     /// Whether it accepts fault commands, which Agave does not.
     pub takes_faults: bool,
+    /// Whether it fetches accounts from another cluster on demand.
+    pub is_fork: bool,
 }
 
 #[derive(Deserialize)]
@@ -84,6 +86,12 @@ impl Pool {
     /// A blocking client of the primary node that sees ledger slots and strict commitments, whatever cheats do.
     pub(crate) fn ledger(&self) -> &Client {
         &self.ledger_clients[self.primary]
+    }
+
+    /// Whether a request must reach a node as it is, without a fault or a record. Both make the gateway look up the
+    /// accounts that the request names, and a fork would fetch those for us although it refuses that to a website.
+    pub(crate) fn only_forwards(&self, headers: &HeaderMap) -> bool {
+        self.nodes[self.primary].is_fork && sundog_server::origin_of(headers) == sundog_rpc::Origin::Website
     }
 
     pub(crate) fn lagging_by(&self, slots: u32) -> Option<usize> {

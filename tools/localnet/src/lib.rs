@@ -51,4 +51,7 @@ pub use flags::{
     test_validator::{is_called_as, is_called_as_test_validator},
 };
 pub use start::start;
-pub use supervisor::{launcher::STARTING_VARIABLE, ledgers::Ledgers};
+pub use supervisor::{
+    launcher::{CLUSTER_VARIABLE, STARTING_VARIABLE},
+    ledgers::Ledgers,
+};

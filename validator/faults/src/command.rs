@@ -1,5 +1,6 @@
 //! The commands that inject and end faults.
 
+use crate::hard_fork::HardForkOrder;
 use crate::{
     Fault, LinkOrder, NodeFault, OuterLinkOrder, Region,
     notation::{listed, word},
@@ -20,8 +21,8 @@ pub enum FaultCommand {
     Act(usize, Act),
     /// Adds a node without stake, in this region or else in the next one of the cluster.
     Add(Option<Region>),
-    /// Restarts all nodes from this slot, or from the newest that is safe.
-    HardFork(Option<u64>),
+    /// Restarts all nodes from one block.
+    HardFork(HardForkOrder),
 }
 
 /// An action on a node's process or files.
@@ -184,8 +185,11 @@ impl fmt::Display for FaultCommand {
             Self::Heal => f.write_str("heal"),
             Self::Add(None) => f.write_str("add"),
             Self::Add(Some(region)) => write!(f, "add --region={region}"),
-            Self::HardFork(None) => f.write_str("restart --hard-fork"),
-            Self::HardFork(Some(slot)) => write!(f, "restart --hard-fork={slot}"),
+            Self::HardFork(HardForkOrder { slot, destakes }) => {
+                let slot = slot.map(|slot| format!("={slot}")).unwrap_or_default();
+                let destake = if *destakes { " --destake" } else { "" };
+                write!(f, "restart --hard-fork{slot}{destake}")
+            }
             Self::Act(node, act) => match act {
                 Act::Kill => write!(f, "kill {node}"),
                 Act::Stop => write!(f, "stop {node}"),

@@ -1,5 +1,6 @@
 //! Reads a verb and its time, from the command line or from a line of a file.
 
+use crate::hard_fork::HardForkOrder;
 use crate::{Act, Fault, FaultCommand, Refusal, Region, Span, link_args::LinkArgs, notation};
 use clap::{Arg, ArgMatches, Command, Error, FromArgMatches, Subcommand, error::ErrorKind};
 use std::{fmt, str::FromStr};
@@ -27,6 +28,10 @@ enum Other {
         /// confirmed transactions, which are listed.
         #[arg(long, value_name = "SLOT", num_args = 0..=1)]
         hard_fork: Option<Option<u64>>,
+        /// With --hard-fork: undelegate the stake of every validator that is not running, because it is gone for good.
+        /// The cluster goes on in the first slot of the next epoch.
+        #[arg(long, requires = "hard_fork", conflicts_with = "node")]
+        destake: bool,
         /// Let the node vote even if its tower file is missing or stale, once its observable lockouts have expired.
         #[arg(long, conflicts_with = "hard_fork")]
         vote_without_tower: bool,
@@ -98,7 +103,10 @@ impl FromArgMatches for Order {
                     vote_without_tower,
                     ..
                 } => FaultCommand::Act(node, Act::Restart { vote_without_tower }),
-                Other::Restart { hard_fork, .. } => FaultCommand::HardFork(hard_fork.flatten()),
+                Other::Restart { hard_fork, destake, .. } => FaultCommand::HardFork(HardForkOrder {
+                    slot: hard_fork.flatten(),
+                    destakes: destake,
+                }),
                 Other::Partition { groups } => FaultCommand::Partition(notation::groups(&groups).map_err(invalid)?),
                 Other::Heal => FaultCommand::Heal,
                 Other::Link(link) => link.command().map_err(invalid)?,

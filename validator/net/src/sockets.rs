@@ -376,8 +376,14 @@ fn is_served(mut at: SocketAddr) -> bool {
     if at.ip().is_unspecified() {
         at.set_ip(Ipv4Addr::LOCALHOST.into());
     }
-    let is_local = UdpSocket::bind((at.ip(), 0)).is_ok();
-    is_local && TcpStream::connect_timeout(&at, PROBE_TIMEOUT).is_ok()
+    is_own_address(at.ip()) && TcpStream::connect_timeout(&at, PROBE_TIMEOUT).is_ok()
+}
+
+/// Whether an address is one of this machine's. Only those can be bound.
+#[must_use]
+pub fn is_own_address(ip: IpAddr) -> bool {
+    let ip = ip.to_canonical();
+    ip.is_loopback() || ip.is_unspecified() || UdpSocket::bind((ip, 0)).is_ok()
 }
 
 /// A UDP socket and a TCP listener with the same port number.

@@ -36,7 +36,7 @@ use bytes::Bytes;
 use solana_keypair::Keypair;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_gossip::{Contact, Gossip, GossipConfig, KnownPeer, PacketLimits, table::Limits};
-use sundog_gulfstream::{Gulfstream, GulfstreamConfig, TpuRules};
+use sundog_gulfstream::{Gulfstream, GulfstreamConfig, TpuPeers, TpuRules};
 use sundog_ledger::{Ledger, LedgerError, Restarts, SingleShreds, SlotMeta};
 use sundog_poh::RecorderConfig;
 use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
@@ -103,6 +103,8 @@ pub struct Boot {
     pub leads_without_vote: bool,
     /// How its TPU treats clients.
     pub tpu_rules: TpuRules,
+    /// Where the transactions from RPC go, if not to the leaders alone.
+    pub tpu_peers: TpuPeers,
     /// Which shreds it copies to receivers outside the cluster.
     pub mirrors: Mirrors,
     /// Seeds every random choice of the node.
@@ -254,6 +256,8 @@ impl Boot {
             now,
         )?;
         gossip.set_direct_votes(root.consensus().sends_votes_directly());
+        let mut gulfstream = Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream"));
+        gulfstream.set_tpu_peers(self.tpu_peers.clone());
 
         Ok(Node {
             now,
@@ -265,7 +269,7 @@ impl Boot {
             gossip,
             turbine,
             sync: CatchUp::new(sync, root.slot(), &ledger),
-            gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream")),
+            gulfstream,
             clock: consensus.first_clock(root.slot(), now, self.genesis.slot_duration()),
             consensus,
             producer: BlockProducer::new(last_led, self.recorder()),
@@ -459,7 +463,8 @@ impl Boot {
 
         // Check before writing, so that a mismatch leaves the ledger unchanged.
         self.check_expected_bank_hash(&rollback.bank)?;
-        let bank = rollback.commit((&*self.store, ledger), slot, self.tower.as_deref())?;
+        let void_tower = self.tower.as_deref().map(restart::fingerprint);
+        let bank = rollback.commit((&*self.store, ledger), slot, void_tower)?;
         tracing::info!(%slot, root = %bank.slot(), bank_hash = %bank.hash(), hard_forks = %forks, "restarted with a hard fork");
         Ok(BootRoot {
             root: bank,

@@ -64,6 +64,15 @@ pub enum RestartError {
          another node"
     )]
     NotHere { slot: Slot, possible: String },
+    /// Stake is to be removed at a slot that the ledger cannot go back to.
+    #[error(
+        "this ledger cannot go back to slot {slot}, because it is rooted or was restarted at slot {earliest}; agree on \
+         that slot or a later one; nothing was changed"
+    )]
+    Passed { slot: Slot, earliest: Slot },
+    /// The vote accounts whose stake is to be removed are wrong.
+    #[error("{0}; nothing was changed")]
+    Destake(sundog_runtime::DestakeError),
     /// The block is there, but is not valid.
     #[error("cannot replay slot {slot} ({why}); replace the ledger with a copy from another node")]
     Invalid { slot: Slot, why: String },

@@ -76,6 +76,7 @@ pub(crate) fn boot(rules: GenesisRules, stakes: &[u64], change: impl FnOnce(&mut
         timing: Timing::default(),
         leads_without_vote: false,
         tpu_rules: sundog_gulfstream::TpuRules::Open,
+        tpu_peers: sundog_gulfstream::TpuPeers::default(),
         mirrors: Default::default(),
         seed: [7; 32],
     };

@@ -45,6 +45,7 @@ mod cluster;
 mod cluster_slot;
 mod config;
 mod consensus;
+mod destake;
 mod event;
 pub mod failover;
 mod fee_payer;
@@ -85,6 +86,7 @@ pub use consensus::tower::{
     report::{fork_blocks, votes_of},
     vote_observer::VoteObserver,
 };
+pub use destake::{Destaked, Gone, destake};
 pub use fee_payer::fee_payer_problem;
 pub(crate) use job::ShredJob;
 pub use job::{
@@ -101,7 +103,7 @@ pub use storage::{
     PURGE_ROWS,
     retention::{LEDGER_SLOTS_MIN, Retention},
 };
-pub use sundog_gulfstream::TpuRules;
+pub use sundog_gulfstream::{TpuPeers, TpuRules};
 pub use survey::{discard_unrooted, survey};
 pub use timing::Timing;
 pub use view::{Counters, Sample, View};

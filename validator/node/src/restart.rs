@@ -227,13 +227,22 @@ impl Rollback {
         Ok(())
     }
 
+    /// Adds a frozen child that has no transactions and no shreds.
+    pub(super) fn append(&mut self, bank: Bank) {
+        let slot = bank.slot();
+        sundog_ledger::put_block(&mut self.batch, slot, &[], &bank.details(Vec::new()));
+        sundog_ledger::put_meta(&mut self.batch, slot, &meta_of(&bank, super::BlockStats::default()));
+        self.chain.push(slot);
+        self.bank = Arc::new(bank);
+    }
+
     /// Purges what is above the slot of the restart, then writes all the rest at once. If it is interrupted before
     /// that, the ledger only lacks blocks that would have been purged anyway.
     pub fn commit(
         mut self,
         (store, ledger): (&dyn Store, &Ledger),
         restarted_at: Slot,
-        tower: Option<&[u8]>,
+        void_tower: Option<Hash>,
     ) -> Result<Arc<Bank>, BootError> {
         let slot = self.bank.slot();
         loop {
@@ -253,7 +262,7 @@ impl Rollback {
         }
         let restarts = Restarts {
             forks: self.forks,
-            void_tower: tower.map(fingerprint),
+            void_tower,
         };
         sundog_ledger::put_restarts(&mut batch, &restarts);
         store.commit(&batch, true)?;

@@ -124,6 +124,10 @@ impl fmt::Display for OnlineStake {
             write!(f, " and {} more", self.missing.len() - LISTED_MAX)?;
         }
 
+        if !self.suffices() && !self.missing.is_empty() {
+            f.write_str(" (if they are gone for good, see `sundog ledger destake --help`)")?;
+        }
+
         for (index, (address, version)) in self.elsewhere.iter().take(LISTED_MAX).enumerate() {
             let separator = if index == 0 {
                 "; on a different shred version: "

@@ -16,6 +16,7 @@
 //! Any protocol's rules. Connections are in [`sundog_net`], the database is in [`sundog_storage`], and responses to
 //! clients are built in [`sundog_backend`]. Settings and joining a cluster are in [`sundog_startup`].
 
+pub mod log_names;
 pub mod logging;
 pub mod recording;
 pub mod run;

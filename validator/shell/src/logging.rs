@@ -1,5 +1,6 @@
 //! The process's log: its filter, its format and its optional copy in a file.
 
+use crate::log_names::NamingFields;
 use serde_json::json;
 use std::{
     fs::File,
@@ -82,7 +83,7 @@ pub fn log_to_stderr(default: &str) {
         .log_internal_errors(false);
     let installed = match FORMAT.get() {
         Some(LogFormat::Json) => subscriber.json().flatten_event(true).try_init(),
-        _ => subscriber.try_init(),
+        _ => subscriber.fmt_fields(NamingFields).try_init(),
     };
 
     if installed.is_ok() && !invalid.is_empty() {

@@ -248,19 +248,46 @@ pub fn has_content(path: &Path) -> bool {
         .is_ok_and(|metadata| !metadata.is_file() || metadata.len() > 0)
 }
 
-/// Checks files whose names a command chose, before it writes them. The first identifies the set: if `signature` is near
-/// its start, an earlier run wrote them all. So write that one first.
-///
-/// # Errors
-/// If any of them belongs to somebody else.
-pub fn check_replaceable(paths: &[PathBuf], signature: &str) -> Result<(), FileError> {
-    let Some(existing) = paths.iter().find(|path| has_content(path)) else {
-        return Ok(());
-    };
-    if String::from_utf8_lossy(&read_head(&paths[0])).contains(signature) {
-        return Ok(());
+/// A file whose name a command chose, and not its user. It replaces only an earlier file of its own kind.
+pub struct ChosenFile {
+    path: PathBuf,
+    is_own: fn(&str) -> bool,
+}
+
+impl ChosenFile {
+    /// `is_own` recognizes the kind by the start of a file.
+    #[must_use]
+    pub const fn new(path: PathBuf, is_own: fn(&str) -> bool) -> Self {
+        Self { path, is_own }
     }
-    Err(FileError::Foreign(existing.clone()))
+
+    /// Lets a command fail before its work instead of after it. Writing checks again.
+    ///
+    /// # Errors
+    /// If somebody else's file has the name.
+    pub fn check(&self) -> Result<(), FileError> {
+        if has_content(&self.path) && !(self.is_own)(&String::from_utf8_lossy(&read_head(&self.path))) {
+            return Err(FileError::Foreign(self.path.clone()));
+        }
+        Ok(())
+    }
+
+    /// Like [`write_whole`].
+    ///
+    /// # Errors
+    /// If somebody else's file has the name, or it cannot be written.
+    pub fn write(&self, bytes: &[u8]) -> Result<(), FileError> {
+        self.check()?;
+        write_whole(&self.path, bytes)
+    }
+
+    /// Like [`write_json`].
+    ///
+    /// # Errors
+    /// If somebody else's file has the name, or it cannot be written.
+    pub fn write_json(&self, facts: &impl Serialize) -> Result<(), FileError> {
+        self.write(&pretty_json(facts))
+    }
 }
 
 /// The start of a file, which is enough to recognize it. Empty unless it is a regular file that can be read.
@@ -285,6 +312,22 @@ mod tests {
     use super::*;
     use crate::disk::draft_of;
     use solana_signer::Signer as _;
+
+    #[test]
+    fn a_chosen_file_replaces_its_own_kind_but_not_a_file_that_appeared_after_the_check() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("report.txt");
+        let file = ChosenFile::new(path.clone(), |head| head.starts_with("ours"));
+        for text in ["ours, first", "ours, second"] {
+            file.write(text.as_bytes()).expect("written");
+            assert_eq!(fs::read_to_string(&path).expect("read"), text);
+        }
+
+        file.check().expect("it is ours");
+        fs::write(&path, "theirs").expect("written");
+        assert!(matches!(file.write(b"ours"), Err(FileError::Foreign(_))));
+        assert_eq!(fs::read(&path).expect("read"), b"theirs");
+    }
 
     #[test]
     fn a_keypair_is_read_as_it_was_written_and_not_overwritten() {

@@ -37,6 +37,7 @@ pub mod store;
 pub mod text;
 pub mod tower_file;
 pub mod unflushed;
+pub mod yaml;
 pub mod yellowstone;
 
 // fjall accepts any later lsm-tree. Naming it pins the version whose table files `ledger_files` parses.

@@ -1,10 +1,12 @@
 //! Reads the YAML file of Agave's `--staked-nodes-overrides`.
 
-use crate::files;
-use anyhow::{Context as _, anyhow, bail};
+use crate::{
+    files,
+    yaml::{self, Yaml},
+};
+use anyhow::{Context as _, bail};
 use std::{collections::BTreeMap, path::Path};
 use sundog_types::{Pubkey, quote::quote};
-use yaml_rust2::{Yaml, YamlLoader};
 
 /// The key that holds the stakes in Agave's file of overrides.
 const OVERRIDES_KEY: &str = "staked_map_id";
@@ -24,10 +26,8 @@ pub fn read(path: &Path) -> anyhow::Result<StakeOverrides> {
 }
 
 fn parse(text: &str) -> anyhow::Result<StakeOverrides> {
-    // The parser's own message may quote the file, which could be a keypair that was named by mistake.
-    let documents = YamlLoader::load_from_str(text)
-        .map_err(|error| anyhow!("line {} is not valid YAML, or repeats a key", error.marker().line()))?;
-    let Some(entries) = documents.first().and_then(|document| document[OVERRIDES_KEY].as_hash()) else {
+    let document = yaml::parse(text)?;
+    let Some(entries) = document[OVERRIDES_KEY].as_hash() else {
         bail!("it has no map of stakes; write `{OVERRIDES_KEY}: {{ADDRESS: LAMPORTS}}`");
     };
     if entries.len() > OVERRIDES_MAX {

@@ -97,10 +97,15 @@ impl CallError {
             error => quote_from(url, &error.to_string()),
         };
         Self::Unreachable {
-            url: origin_of(url),
+            url: server_of(url),
             message,
         }
     }
+}
+
+/// A server as an error names it. A proxy may have caused the error, or sent the response itself.
+pub(super) fn server_of(url: &str) -> String {
+    origin_of(url) + &crate::proxy::route(url)
 }
 
 /// The host and port of a URL. RPC providers put their keys into the user, the path or the query.
@@ -144,7 +149,7 @@ pub fn quote_from(url: &str, text: &str) -> String {
     quote_without(text, &secrets)
 }
 
-pub(super) fn origin_of(url: &str) -> String {
+fn origin_of(url: &str) -> String {
     let scheme = url
         .split_once("://")
         .map(|(scheme, _)| format!("{scheme}://"))

@@ -123,7 +123,7 @@ impl Client {
             // serde reads a `null` result as `None`, although it is valid for some methods.
             Answer { id: Some(_), .. } if let Ok(null) = T::deserialize(Value::Null) => Ok(null),
             _ => Err(RequestError::Empty {
-                url: error::origin_of(&self.url),
+                url: error::server_of(&self.url),
                 method: method.to_owned(),
             }),
         }
@@ -178,7 +178,7 @@ impl Client {
         // A parser's message quotes the response.
         let cause = quote_from(&self.url, &cause.to_string());
         RequestError::Invalid {
-            url: error::origin_of(&self.url),
+            url: error::server_of(&self.url),
             method: method.to_owned(),
             cause,
         }

@@ -6,10 +6,12 @@
 
 mod calls;
 mod footprint;
+mod matcher;
 mod source;
 mod transaction;
 
 pub(crate) use calls::of_call;
 pub use calls::of_subscriptions;
 pub use footprint::Footprint;
+pub use matcher::Matcher;
 pub use source::{ForkSource, Needs, Presence, Scan, Selection};

@@ -17,6 +17,7 @@ use super::{
     recent_blocks::RecentBlocks,
     state::BankState,
     sysvars::{self, LastRestartSlot, RecentBlockhashes, SlotHashes, Sysvar as _},
+    time_source::TimeSource,
     warp,
 };
 use crate::{
@@ -165,6 +166,13 @@ impl Bank {
     /// If the parent is not frozen or not of an earlier slot.
     #[must_use]
     pub fn child(parent: &Arc<Self>, slot: Slot, leader: Pubkey) -> Self {
+        let mut bank = Self::child_before_begin(parent, slot, leader);
+        bank.begin(parent.state.position.epoch, None);
+        bank
+    }
+
+    /// A child that has only inherited. Call [`Self::begin`] next.
+    pub(super) fn child_before_begin(parent: &Arc<Self>, slot: Slot, leader: Pubkey) -> Self {
         assert!(parent.is_frozen(), "slot {} is not frozen", parent.slot());
         assert!(
             slot > parent.slot(),
@@ -186,12 +194,11 @@ impl Bank {
         bank.ranks = parent.ranks.clone();
         bank.rewards = parent.rewards.clone();
         bank.cheats = parent.cheats.for_child();
-        bank.begin(parent.state.position.epoch);
         bank
     }
 
-    /// Everything that happens in a block before its first transaction.
-    fn begin(&mut self, parent_epoch: u64) {
+    /// Everything that happens in a block before its first transaction. `time_source` overrides the protocol's.
+    pub(super) fn begin(&mut self, parent_epoch: u64, time_source: Option<TimeSource>) {
         let parent_number = self.cheats.clock.number(self.parent_slot());
         let state = &mut self.state;
         let is_new_epoch = state.position.epoch != parent_epoch;
@@ -215,8 +222,8 @@ impl Bank {
         if is_new_epoch {
             sysvars::update_stake_history(state);
         }
-        self.consensus
-            .time_source()
+        time_source
+            .unwrap_or(self.consensus.time_source())
             .begin(state, &self.cheats.clock, Some(parent_epoch));
         if let Some(restart) = LastRestartSlot::unrecorded(state) {
             restart.store(state);

@@ -8,6 +8,20 @@ use crate::rules::Rules;
 pub(super) fn warp(state: &mut BankState, genesis_timestamp: i64) {
     state.position.tick_height = state.position.max_tick_height;
     let (slot, epoch) = (state.position.slot, state.position.epoch);
+    fix_due_stakes_and_leader(state);
+
+    // The epoch began as long ago as its slots so far take, or the clock would run ahead to make up for them.
+    let slots = u128::from(slot - state.parameters.epoch_schedule.get_first_slot_in_epoch(epoch));
+    let seconds = slots * state.slot_times.at(slot).duration.as_nanos() / 1_000_000_000;
+    let mut clock = state.clock();
+    clock.unix_timestamp = genesis_timestamp;
+    clock.epoch_start_timestamp = genesis_timestamp.saturating_sub(i64::try_from(seconds).unwrap_or(i64::MAX));
+    clock.store(state);
+}
+
+/// Gives a block that no leader has made the stakes and the leader of its slot.
+pub(super) fn fix_due_stakes_and_leader(state: &mut BankState) {
+    let (slot, epoch) = (state.position.slot, state.position.epoch);
     // No earlier block has fixed the stakes of this epoch, nor of those whose leaders are due.
     for due in epoch..=state.parameters.epoch_schedule.get_leader_schedule_epoch(slot) {
         if !state.epoch_stakes.contains_key(&due) {
@@ -20,11 +34,4 @@ pub(super) fn warp(state: &mut BankState, genesis_timestamp: i64) {
         let leader = fees::scheduled_vote_account(state).and_then(|key| votes.get(&key));
         state.position.collector = leader.map(|vote| vote.node).unwrap_or_default();
     }
-    // The epoch began as long ago as its slots so far take, or the clock would run ahead to make up for them.
-    let slots = u128::from(slot - state.parameters.epoch_schedule.get_first_slot_in_epoch(epoch));
-    let seconds = slots * state.slot_times.at(slot).duration.as_nanos() / 1_000_000_000;
-    let mut clock = state.clock();
-    clock.unix_timestamp = genesis_timestamp;
-    clock.epoch_start_timestamp = genesis_timestamp.saturating_sub(i64::try_from(seconds).unwrap_or(i64::MAX));
-    clock.store(state);
 }

@@ -67,7 +67,7 @@ impl Coverage {
     pub fn lcov(&self) -> String {
         let mut text = String::new();
         for file in &self.files {
-            text += &format!("TN:\nSF:{}\n", file.path);
+            text += &format!("TN:sundog\nSF:{}\n", file.path);
             text += &file.branch_records();
             for (line, hits) in &file.hits {
                 text += &format!("DA:{line},{hits}\n");

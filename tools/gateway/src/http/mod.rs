@@ -49,6 +49,10 @@ pub(crate) async fn respond(
 
     let (mut head, body) = request.into_parts();
     let origin = Origin::take_from_headers(&mut head.headers);
+    if shared.pool.only_forwards(&head.headers) {
+        let response = shared.pool.forward(shared.pool.primary, &head, body).await;
+        return response.unwrap_or_else(|| error_response(StatusCode::BAD_GATEWAY));
+    }
     if let Some(wanted_ms) = head.uri.path().strip_prefix(idle::PATH) {
         let skipped = skip_idle_time(&shared, origin, wanted_ms).await;
         return skipped.as_millis().to_string().into_response();

@@ -133,9 +133,21 @@ impl Control for Arc<Mutex<Chain>> {
     }
 }
 
-/// Gives each subscription its call's id, and then notifies all subscriptions so far.
+/// Gives each subscription its call's id, and then notifies all subscriptions so far. It first echoes an `Origin`.
 async fn serve_websocket(stream: tokio::net::TcpStream) -> Option<()> {
-    let mut socket = tokio_tungstenite::accept_async(stream).await.ok()?;
+    let mut origin = None;
+    let note_origin = |request: &tokio_tungstenite::tungstenite::handshake::server::Request, response| {
+        origin = request.headers().get("origin").cloned();
+        Ok(response)
+    };
+    let mut socket = tokio_tungstenite::accept_hdr_async(stream, note_origin).await.ok()?;
+    if let Some(origin) = origin {
+        socket
+            .send(json!({"origin": origin.to_str().ok()?}).to_string().into())
+            .await
+            .ok()?;
+    }
+
     let mut ids = Vec::new();
     loop {
         let id = Call::parse_all(&socket.next().await?.ok()?.into_data()).pop()?.id;
@@ -226,6 +238,7 @@ impl Rig {
                 lag,
                 stake: u64::from(lag == 0),
                 takes_faults: true,
+                is_fork: false,
             });
         }
 

@@ -44,6 +44,21 @@ impl Socket {
 }
 
 #[test]
+fn the_node_learns_the_origin_of_a_websocket() {
+    use tungstenite::client::IntoClientRequest as _;
+    let rig = Rig::new(&[]);
+    let mut request = rig.url.replace("http", "ws").into_client_request().unwrap();
+    request
+        .headers_mut()
+        .insert("origin", "https://example.com".parse().unwrap());
+    let (mut socket, _) = tungstenite::client(request, connect(&rig.url)).unwrap();
+    assert_eq!(
+        socket.read().unwrap(),
+        Message::text(r#"{"origin":"https://example.com"}"#)
+    );
+}
+
+#[test]
 fn a_silent_socket_stays_open_without_pongs_and_a_new_one_works() {
     let rig = Rig::new(&[
         "silence@sendTransaction:1",

@@ -14,7 +14,12 @@ mod sockets;
 pub(crate) use sockets::Sockets;
 
 use crate::{call::REQUEST_BYTES_MAX, fault::Kind, http::error_response, scope::Scope, shared::Shared};
-use axum::{body::Body, extract::Request, http::StatusCode, response::Response};
+use axum::{
+    body::Body,
+    extract::Request,
+    http::{HeaderMap, StatusCode, header},
+    response::Response,
+};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use relay::SocketRelay;
@@ -27,6 +32,7 @@ use tokio::{
 use tokio_tungstenite::{
     MaybeTlsStream, WebSocketStream,
     tungstenite::{
+        client::IntoClientRequest as _,
         handshake::server::create_response_with_body,
         protocol::{Role, WebSocketConfig},
     },
@@ -55,10 +61,11 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, 
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(0);
-    let Some((node_index, node)) = connect(&shared, config).await else {
+    let Some((node_index, node)) = connect(&shared, request.headers(), config).await else {
         return error_response(StatusCode::BAD_GATEWAY);
     };
 
+    let only_forwards = shared.pool.only_forwards(request.headers());
     let upgraded = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
         let Ok(upgraded) = upgraded.await else { return };
@@ -70,20 +77,26 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, 
         let (reader, writer) = tokio::io::split(TokioIo::new(upgraded));
         let stream = tokio::io::join(reader, Box::new(writer) as Writer);
         let app = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
-        SocketRelay::new(shared, app, node, node_index, breakage).run().await;
+        SocketRelay::new(shared, app, node, node_index, breakage, only_forwards)
+            .run()
+            .await;
     });
     response
 }
 
 /// Opens a WebSocket to the node that forks, or else to the primary node. Returns that node's index too.
-async fn connect(shared: &Shared, config: WebSocketConfig) -> Option<(usize, NodeSocket)> {
+async fn connect(shared: &Shared, headers: &HeaderMap, config: WebSocketConfig) -> Option<(usize, NodeSocket)> {
     let forking_node = match shared.leaders.minority() {
         Some(node) if shared.plan.kinds().contains(&Kind::Fork) => Some(node),
         _ => None,
     };
     for node in forking_node.into_iter().chain([shared.pool.primary]) {
-        let url = shared.pool.nodes[node].websocket.as_str();
-        if let Ok((socket, _)) = tokio_tungstenite::connect_async_with_config(url, Some(config), true).await {
+        // The node decides by `Origin` what a web page may do.
+        let mut request = shared.pool.nodes[node].websocket.as_str().into_client_request().ok()?;
+        for origin in headers.get_all(header::ORIGIN) {
+            request.headers_mut().append(header::ORIGIN, origin.clone());
+        }
+        if let Ok((socket, _)) = tokio_tungstenite::connect_async_with_config(request, Some(config), true).await {
             return Some((node, socket));
         }
     }

@@ -42,6 +42,8 @@ pub(super) struct SocketRelay {
     /// A call id, and the fault that follows its reply. The app learns that it is subscribed before anything breaks.
     fault_after_reply: Option<(Value, Fault)>,
     is_silent: bool,
+    /// See [`Pool::only_forwards`](crate::pool::Pool::only_forwards).
+    only_forwards: bool,
     exempt: ExemptCalls,
 }
 
@@ -59,6 +61,7 @@ impl SocketRelay {
         node: NodeSocket,
         node_index: usize,
         breakage: Option<watch::Receiver<Option<Kind>>>,
+        only_forwards: bool,
     ) -> Self {
         let socket = shared.sockets.opened.fetch_add(1, Ordering::Relaxed);
         let pacer = if node_index == shared.pool.primary {
@@ -75,6 +78,7 @@ impl SocketRelay {
             breakage,
             fault_after_reply: None,
             is_silent: false,
+            only_forwards,
             exempt: ExemptCalls::default(),
         }
     }
@@ -144,7 +148,11 @@ impl SocketRelay {
             None => (None, message),
         };
         let text = message.clone().into_data();
-        let Some(call) = Call::parse_all(&text).into_iter().next() else {
+        let Some(call) = Call::parse_all(&text)
+            .into_iter()
+            .next()
+            .filter(|_| !self.only_forwards)
+        else {
             return self.node.send(message).await.ok();
         };
 

@@ -1,5 +1,6 @@
 //! Prepares a localnet's directory for a start, whatever an earlier start has left in it.
 
+pub(crate) mod earlier_chains;
 pub mod gateway;
 pub(crate) mod node_files;
 pub mod ownership;
@@ -89,8 +90,10 @@ pub(crate) struct ChainSpec {
     pub plan: Plan,
     /// What the genesis of a new chain holds beside the usual accounts. `None` for a resume.
     pub genesis: Option<Brought>,
-    /// Whether the user asked to erase the directory's ledger.
-    pub resets: bool,
+    /// Whether it replaces the directory's chain.
+    pub starts_over: bool,
+    /// Whether the user passed `--reset`. Nothing else deletes saves.
+    pub erases_saves: bool,
     /// Whether it stands in for Agave's test validator, which would replace the ledger in this directory.
     pub replaces_agave: bool,
 }
@@ -100,7 +103,8 @@ pub(crate) fn prepare(claim: &Claim<'_>, chain: ChainSpec, notify: &dyn Fn(&str)
     let ChainSpec {
         mut plan,
         genesis,
-        resets,
+        starts_over,
+        erases_saves,
         replaces_agave,
     } = chain;
     let layout = claim.layout;
@@ -113,7 +117,11 @@ pub(crate) fn prepare(claim: &Claim<'_>, chain: ChainSpec, notify: &dyn Fn(&str)
     }
 
     // The options were resolved before the claim, so the directory may have changed since.
-    let found = if resets { Found::Untried } else { Found::look(layout) };
+    let found = if starts_over {
+        Found::Untried
+    } else {
+        Found::look(layout)
+    };
     match (found, genesis) {
         (Found::Localnet(kept), None) if kept.has_genesis_of(&plan) => {
             // Finishing an interrupted restore changes these.
@@ -121,7 +129,11 @@ pub(crate) fn prepare(claim: &Claim<'_>, chain: ChainSpec, notify: &dyn Fn(&str)
             files::write_json(&layout.plan(), &plan)?;
         }
         (Found::Untried, Some(genesis)) => {
-            reset(layout)?;
+            if erases_saves {
+                reset(layout)?;
+            } else {
+                discard_chain(layout, notify)?;
+            }
             if replaces_agave {
                 test_validator::remove_agave_files(layout);
             }
@@ -149,6 +161,14 @@ fn create(layout: &Layout, plan: &Plan, genesis: Brought) -> anyhow::Result<()> 
     Ok(())
 }
 
+/// Makes room for a new chain although the user did not pass `--reset`. The old one is set aside if it has saves.
+pub fn discard_chain(layout: &Layout, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
+    if ownership::is_localnet(layout) {
+        earlier_chains::set_aside(layout, notify)?;
+    }
+    reset(layout)
+}
+
 /// Removes what a localnet has created, and nothing else. If this is cut short, the next start finishes it.
 pub fn reset(layout: &Layout) -> anyhow::Result<()> {
     if !ownership::is_localnet(layout) {
@@ -156,10 +176,11 @@ pub fn reset(layout: &Layout) -> anyhow::Result<()> {
     }
     abandon(layout)?;
 
+    // The saves go first, because they are of no use without the genesis.
+    saves::Store::new(layout).erase()?;
     for path in ownership::chain_files(layout) {
         let _ = fs::remove_file(path);
     }
-    saves::Store::new(layout).erase()?;
     for node in node_files::own_nodes(layout) {
         node_files::erase_node(layout, node)?;
     }

@@ -1,7 +1,7 @@
 //! Claims and removes the directories of a localnet's nodes, and leaves the user's files in them alone.
 
 use anyhow::Context as _;
-use std::fs;
+use std::{fs, path::PathBuf};
 use sundog_console::{Layout, claim::in_the_way, events::Problem};
 use sundog_storage::{disk, files, ledger_files::ownership, log_file::LogFile};
 
@@ -70,6 +70,19 @@ pub(super) fn own_nodes(layout: &Layout) -> Vec<usize> {
     let entries = fs::read_dir(&layout.dir).into_iter().flatten().flatten();
     let numbers = entries.filter_map(|entry| entry.file_name().to_str()?.strip_prefix("node-")?.parse().ok());
     numbers.filter(|node| owns_node(layout, *node)).collect()
+}
+
+/// The files that make a node what it is, whatever its ledger holds. Some may not exist.
+pub(super) fn lasting_files(layout: &Layout, node: usize) -> impl Iterator<Item = PathBuf> {
+    let names = [
+        NODE_MARKER,
+        "identity.json",
+        "vote-account.json",
+        "stake-account.json",
+        "delegation.json",
+        "serves-stale-reads",
+    ];
+    names.into_iter().map(move |name| layout.of_node(node, name))
 }
 
 /// Removes a node's files, and its directory unless that has others. The marker goes last, so this can be repeated.

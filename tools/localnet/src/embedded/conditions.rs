@@ -101,6 +101,7 @@ fn pool(cluster: &Cluster) -> Vec<Node> {
             stake,
             lag: 0,
             takes_faults: node.client.is_none(),
+            is_fork: cluster.chain.has("fork"),
         });
     }
     nodes

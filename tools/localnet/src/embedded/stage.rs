@@ -82,11 +82,10 @@ impl LocalStage {
             "--faults --stakes={} --slot-ms={slot_ms} --slots-per-epoch={slots_per_epoch}",
             listed(stakes)
         );
-        let has_settings = write_node_settings(&localnet.layout, scenario)?;
+        prepare_directory(&localnet.layout, scenario)?;
         let placement = format!("--regions={}", listed(regions));
         let more = [
             (!regions.is_empty()).then_some(placement.as_str()),
-            (!has_settings).then_some("--reset"),
             records.then_some("--record"),
             scenario.cheats().then_some("--cheatcodes"),
             scenario.is_alpenglow().then_some("--alpenglow"),
@@ -217,22 +216,21 @@ impl LocalStage {
     }
 }
 
-/// Prepares an empty directory with the settings of single nodes, if the scenario has any. `--reset` would forget them.
-fn write_node_settings(layout: &Layout, scenario: &Scenario) -> anyhow::Result<bool> {
+/// Discards an earlier run's chain, and writes the settings of single nodes, if the scenario has any.
+fn prepare_directory(layout: &Layout, scenario: &Scenario) -> anyhow::Result<()> {
     let mut setups = Setups::default();
     for (node, settings) in scenario.cluster.settings.clone() {
         settings.keys().try_for_each(|setting| check_is_free(setting))?;
         setups.set(node, NodeSetup { binary: None, settings });
     }
-    if setups == Setups::default() {
-        return Ok(false);
-    }
 
-    directory::reset(layout)?;
+    directory::discard_chain(layout, &|notice| sundog_terminal::tell(notice))?;
+    if setups == Setups::default() {
+        return Ok(());
+    }
     directory::ownership::check_new_chain(layout, 0, false)?;
     files::make_directory(&layout.dir)?;
-    setups.write(layout)?;
-    Ok(true)
+    setups.write(layout)
 }
 
 impl Drop for LocalStage {

@@ -1,6 +1,6 @@
 //! The ways in which a flag can name a cluster's RPC endpoint.
 
-use anyhow::Context as _;
+use anyhow::ensure;
 
 /// How a URL flag names an environment variable instead.
 pub(crate) const ENV_PREFIX: &str = "env:";
@@ -15,17 +15,26 @@ const CLUSTERS: [(&str, &str, &str); 4] = [
 
 /// The URL that a flag's value stands for, which may name an environment variable.
 pub(crate) fn resolved(given: &str) -> anyhow::Result<String> {
+    Ok(located(&expanded(given)?))
+}
+
+/// A flag's value, or that of the environment variable that it names. Compare only this with a word, because a start in the
+/// background and the packages pass every value through a variable.
+pub(crate) fn expanded(given: &str) -> anyhow::Result<String> {
     let Some(name) = given.trim().strip_prefix(ENV_PREFIX) else {
-        return Ok(located(given));
+        return Ok(given.trim().to_owned());
     };
-    let url = std::env::var(name).ok().filter(|url| !url.trim().is_empty());
+    let value = std::env::var(name).unwrap_or_default();
     // A mistyped value may be a key, so it is not quoted.
-    url.map(|url| located(&url))
-        .context("the environment variable that --url names is not set; export it")
+    ensure!(
+        !value.trim().is_empty(),
+        "the environment variable that --url names is not set; export it"
+    );
+    Ok(value.trim().to_owned())
 }
 
 /// The URL that a name or an address without `http://` stands for.
-fn located(url: &str) -> String {
+pub(crate) fn located(url: &str) -> String {
     let url = url.trim();
     let known = CLUSTERS.iter().find(|(name, letter, _)| url == *name || url == *letter);
     match known {

@@ -9,7 +9,7 @@ use sundog_gateway::Profile;
 use sundog_terminal::invocation::{meant, quoted};
 
 /// Each occurrence of a flag, by its long name.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlagLine(pub(super) Vec<Occurrence>);
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +49,11 @@ impl FlagLine {
         self.flags().any(|given| given.setting() == flag.setting())
     }
 
+    /// Whether an option names programs that `--watch` reloads. They then belong to the run instead of the genesis.
+    pub(crate) fn watches(&self, flag: Flag) -> bool {
+        matches!(flag, Flag::BpfProgram | Flag::UpgradeableProgram) && self.sets(Flag::Watch)
+    }
+
     /// Keeps only the options that `keeps` accepts.
     pub fn retain(&mut self, keeps: impl Fn(Flag) -> bool) {
         self.0.retain(|occurrence| occurrence.flag().is_some_and(&keeps));
@@ -56,6 +61,13 @@ impl FlagLine {
 
     pub(crate) fn append(&mut self, other: Self) {
         self.0.extend(other.0);
+    }
+
+    pub(crate) fn push(&mut self, flag: Flag, values: Vec<String>) {
+        self.0.push(Occurrence {
+            name: flag.row().name.to_owned(),
+            values,
+        });
     }
 
     /// The values of all occurrences of an option.
@@ -112,20 +124,32 @@ impl FlagLine {
         shown
     }
 
+    /// Each occurrence as a user would type it. The line must have no secret.
+    pub(crate) fn typed(&self) -> Vec<String> {
+        let mut typed = Vec::new();
+        for Occurrence { name, values } in &self.0 {
+            let values: String = values.iter().map(|value| format!(" {}", quoted(value))).collect();
+            typed.push(format!("--{name}{values}"));
+        }
+        typed
+    }
+
     /// Makes its paths mean the same in any working directory.
-    pub fn resolve_paths(&mut self) -> std::io::Result<()> {
+    pub fn resolve_paths(&mut self) {
         for occurrence in &mut self.0 {
-            let Some(kind @ (Value::Path | Value::NewPath)) = occurrence.flag().map(|flag| flag.row().value) else {
-                continue;
-            };
+            let Some(flag) = occurrence.flag() else { continue };
             for value in &mut occurrence.values {
-                let path = meant(Path::new(value));
-                if value.contains('/') || path.exists() || kind == Value::NewPath {
-                    *value = std::path::absolute(path)?.display().to_string();
+                let is_path = match flag.row().value {
+                    Value::Path => value.contains('/') || meant(Path::new(value)).exists(),
+                    Value::NewPath => true,
+                    Value::Profile => !is_built_in(value),
+                    _ => false,
+                };
+                if is_path {
+                    *value = absolute(Path::new(value));
                 }
             }
         }
-        Ok(())
     }
 }
 
@@ -147,7 +171,7 @@ pub(crate) fn fingerprint(flag: Flag, values: &[&str]) -> String {
 }
 
 /// A value of `--conditions` that means the same from any working directory.
-pub(crate) fn profile_name(given: &str) -> String {
+fn profile_name(given: &str) -> String {
     if is_built_in(given) {
         given.to_owned()
     } else {
@@ -164,6 +188,6 @@ pub(crate) fn absolute(path: &Path) -> String {
         .into_owned()
 }
 
-pub(crate) fn is_built_in(profile: &str) -> bool {
+fn is_built_in(profile: &str) -> bool {
     Profile::load(profile, Path::new("")).is_ok()
 }

@@ -11,7 +11,7 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
 };
 use std::{net::IpAddr, path::PathBuf};
-use sundog_console::Layout;
+use sundog_console::{Layout, workspace};
 use sundog_faults::Region;
 use sundog_terminal::invocation::{Invocation, meant};
 
@@ -40,7 +40,7 @@ pub struct StartArgs {
     /// scaled up if the genesis has other stake.
     #[arg(long, value_name = "SOL", num_args = 1..)]
     pub(crate) stakes: Option<Vec<String>>,
-    /// Erase the ledger in DIR and start from genesis.
+    /// Erase the ledger and saves in DIR, and start over.
     #[arg(long, short)]
     pub reset: bool,
     /// Turn off flags that a resume would keep, such as fork,conditions. The ledger stays.
@@ -183,6 +183,12 @@ pub struct StartArgs {
     pub likeness: super::likeness::LikenessArgs,
     #[arg(skip = Persona::of_this_process())]
     pub persona: Persona,
+    /// Whether the command begins a new chain by its nature, although the user did not pass `--reset`.
+    #[arg(skip)]
+    pub discards_chain: bool,
+    /// The workspace that an earlier start watched, if `--watch` is kept from that start.
+    #[arg(skip)]
+    pub(crate) kept_workspace: Option<PathBuf>,
 }
 
 /// Every region, in an order that spreads a few nodes over the world.
@@ -223,12 +229,26 @@ impl StartArgs {
         Invocation::of_this_process().in_directory(self.dir.as_deref())
     }
 
-    /// Takes over the options that an environment variable can set.
-    pub(super) fn fill_from(&mut self, other: Self) {
+    /// Whether it begins a new chain even if the directory has one.
+    pub const fn starts_over(&self) -> bool {
+        self.reset || self.discards_chain
+    }
+
+    /// The workspace whose programs `--watch` loads.
+    pub(crate) fn workspace(&self) -> PathBuf {
+        self.kept_workspace.clone().unwrap_or_else(workspace::root)
+    }
+
+    /// Takes over the options that a variable can set or a resume keeps, unless this line has them.
+    pub(crate) fn fill_from(&mut self, other: Self) {
         self.bind_address = self.bind_address.or(other.bind_address);
         self.record = self.record.or(other.record);
         self.shared_machine = self.shared_machine.or(other.shared_machine);
-        self.senders.tpu_rules = self.senders.tpu_rules.take().or(other.senders.tpu_rules);
+        self.senders.fill_from(other.senders);
+        self.conditions = self.conditions.take().or(other.conditions);
+        self.faults |= other.faults;
+        self.watch = self.watch.take().or(other.watch);
+        self.accounts.add_programs(other.accounts);
         self.fanout = self.fanout.or(other.fanout);
         self.limit_ledger_size = self.limit_ledger_size.or(other.limit_ledger_size);
         self.ledger_slots = self.ledger_slots.or(other.ledger_slots);

@@ -2,6 +2,7 @@
 
 use super::{table::Flag, test_validator};
 use crate::directory::search::USUAL_DIR;
+use serde::{Deserialize, Serialize};
 use std::{env, path::Path};
 use sundog_console::events::Problem;
 
@@ -12,7 +13,8 @@ pub const SURFPOOL: &str = "surfpool";
 pub(crate) const PROGRAM_VARIABLE: &str = "_SUNDOG_DEFAULTS_OF";
 
 /// Whose defaults and flag names apply.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Persona {
     Sundog,
     /// Agave's directory, stake and inflation.

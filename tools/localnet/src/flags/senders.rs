@@ -1,4 +1,4 @@
-//! The flags for testing a transaction sender or a shred reader. Every node gets them for one run.
+//! The flags for testing a transaction sender or a shred reader. Every node gets them.
 
 use anyhow::ensure;
 use clap::Args;
@@ -14,7 +14,7 @@ pub(crate) struct SenderArgs {
     /// only QUIC, quotas by stake, and no relaying without --staked-nodes-overrides. Default: open, or agave with --like
     /// mainnet.
     #[arg(long, value_name = "RULES", value_parser = ["open", "agave"])]
-    pub(super) tpu_rules: Option<String>,
+    tpu_rules: Option<String>,
     /// A YAML file that gives stake to senders: `staked_map_id: {ADDRESS: LAMPORTS}`. Under Agave's rules, it also makes
     /// the nodes relay the transactions of staked senders.
     #[arg(long, value_name = "FILE")]
@@ -40,6 +40,16 @@ pub(crate) struct SenderFlags {
 }
 
 impl SenderArgs {
+    /// Takes over the flags that this line lacks.
+    pub(super) fn fill_from(&mut self, other: Self) {
+        self.tpu_rules = self.tpu_rules.take().or(other.tpu_rules);
+        self.staked_nodes_overrides = self.staked_nodes_overrides.take().or(other.staked_nodes_overrides);
+        self.tpu_max_streams_per_ms = self.tpu_max_streams_per_ms.or(other.tpu_max_streams_per_ms);
+        let rate = &mut self.tpu_max_connections_per_ipaddr_per_minute;
+        *rate = rate.or(other.tpu_max_connections_per_ipaddr_per_minute);
+        self.shred_receiver_address.extend(other.shred_receiver_address);
+    }
+
     /// Checks the values before any node is started, and spells them for the nodes.
     pub(crate) fn resolve(&self, is_like_mainnet: bool) -> anyhow::Result<SenderFlags> {
         let has_agave_rules = self
@@ -57,7 +67,8 @@ impl SenderArgs {
             let Some(value) = value else { continue };
             ensure!(
                 has_agave_rules,
-                "{flag} applies only under Agave's rules; add `--tpu-rules agave`, or omit it"
+                "{flag} applies only under Agave's rules; add `--tpu-rules agave`, or omit it and pass `--forget {}`",
+                flag.trim_start_matches('-')
             );
             shared.push(format!("{flag}={value}"));
         }

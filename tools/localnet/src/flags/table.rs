@@ -31,16 +31,16 @@ pub enum Resume {
     Genesis,
     /// The same, but the genesis does not show it, so `plan.json` has its fingerprint.
     Fingerprint,
-    /// A setting of the localnet, which stays until it gets a new value or is forgotten.
+    /// A setting of the localnet, which stays until it gets a new value or is forgotten. A new option has this.
     Kept,
     /// The same for a setting of every node.
     KeptOnNodes,
     /// It stays until it gets a new value.
     Permanent,
-    /// It lasts for one run, and the next start names it as left out. Scripts expect the default ports, a copied
-    /// directory must not open the machine to its network, and each new recording evicts an old one.
-    OneRun,
-    /// It only concerns the command that has it.
+    /// It lasts for one run, for this reason, and the next start names it as left out. Only an option that cannot change
+    /// an app's result may have this.
+    OneRun(&'static str),
+    /// It only concerns the command that has it, and reaches no node.
     Command,
 }
 
@@ -84,7 +84,7 @@ pub struct Row {
 }
 
 macro_rules! flags {
-    ($($flag:ident $name:literal $value:expr, $resume:ident, $user:ident, $suite:ident $(, $variable:literal)?;)*) => {
+    ($($flag:ident $name:literal $value:expr, $resume:expr, $user:ident, $suite:ident $(, $variable:literal)?;)*) => {
         /// An option of a start. It displays as its flag.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Flag { $($flag),* }
@@ -97,12 +97,12 @@ macro_rules! flags {
 
             /// The option's description.
             pub fn row(self) -> Row {
-                use Value::*;
+                use {Resume::*, Value::*};
                 match self {
                     $(Self::$flag => Row {
                         name: $name,
                         value: $value,
-                        resume: Resume::$resume,
+                        resume: $resume,
                         from_user: UnderTest::$user,
                         from_suite: UnderTest::$suite,
                         variable: [$($variable)?].first().copied(),
@@ -112,6 +112,10 @@ macro_rules! flags {
         }
     };
 }
+
+const PORT: &str = "scripts expect the default ports";
+const ADDRESS: &str = "a copied directory must not open the machine to its network";
+const RECORDING: &str = "each new recording evicts an old one";
 
 const ADDRESSES: &str =
     "the nodes advertise the address that they listen on; for other machines to join, pass it as --bind-address";
@@ -135,26 +139,26 @@ flags! {
     Quiet   "quiet"   Plain,  Command, Implied, Own;
     Url     "url"     Secret, Command, Passed,  Passed;
 
-    RpcPort              "rpc-port"               Plain, OneRun, Own,     Own;
-    WebsocketPort        "websocket-port"         Plain, OneRun, Refused, Own;
-    TpuQuicPort          "tpu-quic-port"          Plain, OneRun, Passed,  Passed;
-    GeyserPluginConfig   "geyser-plugin-config"   Path,  OneRun, Passed,  Passed;
-    GossipPort           "gossip-port"            Plain, OneRun, Dropped, Dropped;
-    DynamicPortRange     "dynamic-port-range"     Plain, OneRun, Dropped, Dropped;
-    FaucetPort           "faucet-port"            Plain, OneRun, Dropped, Dropped;
-    DashboardPort        "dashboard-port"         Plain, OneRun, Refused, Dropped;
-    DashboardBindAddress "dashboard-bind-address" Plain, OneRun, Refused, Dropped;
-    BindAddress          "bind-address"           Plain, OneRun, Refused, Own,     "SUNDOG_BIND_ADDRESS";
-    Record               "record"                 Plain, OneRun, Refused, Passed,  "SUNDOG_RECORD_MIB";
-    SharedMachine        "shared-machine"         Plain, OneRun, Passed,  Passed,  "SUNDOG_SHARED_MACHINE";
-    Watch                "watch"                  Path,  OneRun, Refused, Dropped;
+    RpcPort              "rpc-port"               Plain, OneRun(PORT),      Own,     Own;
+    WebsocketPort        "websocket-port"         Plain, OneRun(PORT),      Refused, Own;
+    TpuQuicPort          "tpu-quic-port"          Plain, OneRun(PORT),      Passed,  Passed;
+    GeyserPluginConfig   "geyser-plugin-config"   Path,  OneRun(PORT),      Passed,  Passed;
+    GossipPort           "gossip-port"            Plain, OneRun(PORT),      Dropped, Dropped;
+    DynamicPortRange     "dynamic-port-range"     Plain, OneRun(PORT),      Dropped, Dropped;
+    FaucetPort           "faucet-port"            Plain, OneRun(PORT),      Dropped, Dropped;
+    DashboardPort        "dashboard-port"         Plain, OneRun(PORT),      Refused, Dropped;
+    DashboardBindAddress "dashboard-bind-address" Plain, OneRun(ADDRESS),   Refused, Dropped;
+    BindAddress          "bind-address"           Plain, OneRun(ADDRESS),   Refused, Own,    "SUNDOG_BIND_ADDRESS";
+    Record               "record"                 Plain, OneRun(RECORDING), Refused, Passed, "SUNDOG_RECORD_MIB";
 
-    TpuRules             "tpu-rules"                                 Plain, OneRun, Passed, Passed, "SUNDOG_TPU_RULES";
-    StakedNodesOverrides "staked-nodes-overrides"                    Path,  OneRun, Passed, Passed;
-    TpuStreams           "tpu-max-streams-per-ms"                    Plain, OneRun, Passed, Passed;
-    TpuConnectionRate    "tpu-max-connections-per-ipaddr-per-minute" Plain, OneRun, Passed, Passed;
-    ShredReceiverAddress "shred-receiver-address"                    Plain, OneRun, Passed, Passed;
+    TpuRules             "tpu-rules"                                 Plain, Kept, Passed, Passed, "SUNDOG_TPU_RULES";
+    StakedNodesOverrides "staked-nodes-overrides"                    Path,  Kept, Passed, Passed;
+    TpuStreams           "tpu-max-streams-per-ms"                    Plain, Kept, Passed, Passed;
+    TpuConnectionRate    "tpu-max-connections-per-ipaddr-per-minute" Plain, Kept, Passed, Passed;
+    ShredReceiverAddress "shred-receiver-address"                    Plain, Kept, Passed, Passed;
 
+    SharedMachine       "shared-machine"        Plain,   Kept,        Passed,  Passed,  "SUNDOG_SHARED_MACHINE";
+    Watch               "watch"                 NewPath, Kept,        Refused, Dropped;
     Fork                "fork"                  Secret,  Kept,        Passed,  Passed;
     ForkCache           "fork-cache"            NewPath, Kept,        Passed,  Passed;
     Conditions          "conditions"            Profile, Kept,        Own,     Dropped;

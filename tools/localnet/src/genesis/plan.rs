@@ -70,9 +70,15 @@ pub struct Plan {
     /// The slots at which the cluster was restarted with a hard fork, which every node is told.
     #[serde(default)]
     pub hard_forks: Vec<u64>,
+    /// The slots of the blocks that removed stake. One counts only while it is a hard fork, which a restore can undo.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub destakes: Vec<u64>,
     /// The flags that shaped the genesis, but cannot be read back from it.
     #[serde(default, skip_serializing_if = "Fingerprints::is_empty")]
     pub genesis_flags: Fingerprints,
+    /// The genesis hash of the cluster that it forks, once that is known. It outlasts `--forget fork`, as the accounts do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forked_genesis_hash: Option<String>,
     /// The other flags of the last start. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remembered: Option<Remembered>,

@@ -42,7 +42,7 @@ impl ChainResolver<'_> {
         }
 
         let wallet = wallet(environment.home.as_deref(), args.solana_settings.as_deref())?;
-        let found = if args.reset {
+        let found = if args.starts_over() {
             Found::Untried
         } else {
             Found::look(layout)
@@ -70,7 +70,8 @@ impl ChainResolver<'_> {
         Ok(ChainSpec {
             plan,
             genesis,
-            resets: args.reset,
+            starts_over: args.starts_over(),
+            erases_saves: args.reset,
             replaces_agave,
         })
     }

@@ -26,7 +26,7 @@ use crate::{
 };
 use anyhow::{Context as _, ensure};
 use chain::ChainResolver;
-use remembered::run_settings::RunSettings;
+use remembered::resume;
 use std::{
     cell::RefCell,
     path::{Path, PathBuf},
@@ -117,18 +117,19 @@ impl Output {
 impl LocalnetSpec {
     /// Fails on any mistake in the options, and on a directory that they do not fit.
     pub(crate) fn resolve(args: StartArgs, environment: &Environment, interrupt: &Interrupt) -> anyhow::Result<Self> {
-        let args = environment.complete(args)?;
+        let mut args = environment.complete(args)?;
         let layout = args.layout();
         ensure!(!control::answers(&layout), claim::taken(&layout));
-        let settings = RunSettings::read(&args, &layout)?;
-        let mut run = RunSpec::resolve(&args, &settings, environment)?;
+        let resumed = resume::complete(&mut args)?;
+        let mut run = RunSpec::resolve(&args, resumed.persona, environment)?;
 
         let lines = RefCell::new(Vec::new());
         let notify = &|line: &str| lines.borrow_mut().push(line.to_owned());
-        let mut fork = settings.fork.open(&layout, notify)?;
+        let mut fork = args.fork.open(&layout, notify)?;
+        fork.iter_mut().try_for_each(|fork| resumed.check_source(fork))?;
         let gate_doubt = fork
             .as_mut()
-            .and_then(|fork| fork.survey_gates(args.reset || !directory::continues(&layout)));
+            .and_then(|fork| fork.survey_gates(args.starts_over() || !directory::continues(&layout)));
         run.warnings.extend(lines.take());
 
         let source = fork.as_ref().map(|fork| fork.start.clone()).unwrap_or_default();
@@ -146,9 +147,12 @@ impl LocalnetSpec {
             progress,
             notify,
         };
-        let chain = resolver.resolve(environment)?;
+        let mut chain = resolver.resolve(environment)?;
+        if let Some(hash) = fork.as_ref().and_then(Fork::genesis_hash) {
+            chain.plan.forked_genesis_hash = Some(hash.to_owned());
+        }
         run.notices.extend(lines.take());
-        run.notices.extend(settings.notices(args.quiet));
+        run.notices.extend(resumed.notices(args.quiet));
 
         run.sender_flags = args.senders.resolve(chain.plan.features.is_like_mainnet())?;
 
@@ -167,16 +171,17 @@ impl LocalnetSpec {
 }
 
 impl RunSpec {
-    fn resolve(args: &StartArgs, settings: &RunSettings, environment: &Environment) -> anyhow::Result<Self> {
+    /// Apps get the answers of `imitated`, whatever name the command has.
+    fn resolve(args: &StartArgs, imitated: Persona, environment: &Environment) -> anyhow::Result<Self> {
         let mut conditions = None;
-        if let Some(name) = &settings.conditions {
+        if let Some(name) = &args.conditions {
             conditions = Some((
                 name.clone(),
                 GatewayPlan::of_profile(Profile::load(name, &meant(Path::new(name)))?),
             ));
         }
         let output = Output::of(args, environment);
-        let has_faults = settings.faults || output == Output::LiveView || conditions.is_some();
+        let has_faults = args.faults || output == Output::LiveView || conditions.is_some();
 
         let mut warnings = no_op::warnings(&args.given);
         let ports = ports::resolve(args, conditions.is_some(), &mut warnings)?;
@@ -201,9 +206,9 @@ impl RunSpec {
                 .transpose()?,
             ports,
             has_faults,
-            hides_forks: args.persona != Persona::Sundog && !settings.faults && conditions.is_none(),
-            signs_any_airdrop: args.persona == Persona::TestValidator,
-            has_fork: settings.fork.fork.is_some(),
+            hides_forks: imitated != Persona::Sundog && !args.faults && conditions.is_none(),
+            signs_any_airdrop: imitated == Persona::TestValidator,
+            has_fork: args.fork.fork.is_some(),
             lagging_nodes: conditions
                 .as_ref()
                 .map_or(environment.unstaked_nodes, |(_, plan)| plan.lags().len()),
@@ -214,7 +219,7 @@ impl RunSpec {
             sender_flags: SenderFlags::default(),
             watched: watched(args, &mut notices)?,
             program_files: programs.into_values().map(|build| build.file).collect(),
-            fingerprints: unmet::run_fingerprints(&args.given, settings, has_faults),
+            fingerprints: unmet::run_fingerprints(args, has_faults),
             warnings,
             notices,
         })
@@ -231,7 +236,7 @@ fn watched(args: &StartArgs, notices: &mut Vec<String>) -> anyhow::Result<Option
     );
 
     let named = args.accounts.builds().context(Problem::invalid(Flag::Watch, ""))?;
-    let builds = Builds::new(workspace::root(), directory, named);
+    let builds = Builds::new(args.workspace(), directory, named);
     let (programs, left_out) = builds.programs();
     // `surfpool start` has read the workspace and said this already.
     if args.persona != Persona::Surfpool {

@@ -90,7 +90,9 @@ impl Plan {
             default_ledger_mib: kept.map_or(Some(crate::genesis::plan::LEDGER_MIB), |kept| kept.default_ledger_mib),
             agave,
             hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
+            destakes: kept.map(|kept| kept.destakes.clone()).unwrap_or_default(),
             genesis_flags: kept.map_or(fingerprints, |kept| kept.genesis_flags.clone()),
+            forked_genesis_hash: kept.and_then(|kept| kept.forked_genesis_hash.clone()),
             remembered: Some(Remembered::of(args, kept.and_then(|kept| kept.remembered.as_ref()))),
             untried: kept.is_none_or(|kept| kept.untried),
         })

@@ -1,6 +1,5 @@
 //! Finds the options that an existing chain or a running localnet lacks, so that none is ignored in silence.
 
-use super::remembered::run_settings::RunSettings;
 use crate::{
     FlagLine, StartArgs,
     flags::{
@@ -25,24 +24,21 @@ use sundog_storage::files;
 
 /// Whether `control.json` records an option for a running localnet. Its URL already shows the RPC port.
 fn is_recorded_for_run(flag: Flag) -> bool {
-    matches!(flag.row().resume, Resume::Kept | Resume::OneRun) && flag != Flag::RpcPort
+    matches!(flag.row().resume, Resume::Kept | Resume::OneRun(_)) && flag != Flag::RpcPort
 }
 
-/// With `--watch`, the programs belong to the run instead of the genesis.
 fn given_for_run(given: &FlagLine) -> Fingerprints {
-    let is_watched = |flag| given.sets(Flag::Watch) && matches!(flag, Flag::BpfProgram | Flag::UpgradeableProgram);
-    given.fingerprints(|flag| is_recorded_for_run(flag) || is_watched(flag))
+    // A kept flag has an absolute path, which a later `start` may spell as a relative one.
+    let mut given = given.clone();
+    given.resolve_paths();
+    given.fingerprints(|flag| is_recorded_for_run(flag) || given.watches(flag))
 }
 
 /// What to record for a localnet that starts. The live view enables faults without the flag.
-pub(super) fn run_fingerprints(given: &FlagLine, run: &RunSettings, has_faults: bool) -> Fingerprints {
-    let mut fingerprints = given_for_run(given);
-    let cache = run.fork.fork_cache.as_deref().map(absolute);
-    for (flag, value) in [
-        (Flag::Fork, &run.fork.fork),
-        (Flag::ForkCache, &cache),
-        (Flag::Conditions, &run.conditions),
-    ] {
+pub(super) fn run_fingerprints(args: &StartArgs, has_faults: bool) -> Fingerprints {
+    let mut fingerprints = given_for_run(&args.given);
+    let cache = args.fork.fork_cache.as_deref().map(absolute);
+    for (flag, value) in [(Flag::Fork, &args.fork.fork), (Flag::ForkCache, &cache)] {
         if let Some(value) = value {
             fingerprints.insert(flag.to_string(), fingerprint(flag, &[value]));
         }

@@ -49,6 +49,8 @@ pub(super) const STILL_STRANDED: &str = "still-stranded";
 pub(super) const WAS_PAUSED: &str = "was-paused";
 /// Names the file of [`Layout::starting`](sundog_console::Layout::starting). Unlike a flag, it does not upset an older build.
 pub const STARTING_VARIABLE: &str = "_SUNDOG_STARTING_FILE";
+/// The same for `cluster.json`, in which a node finds the names for its log.
+pub const CLUSTER_VARIABLE: &str = "_SUNDOG_CLUSTER_FILE";
 
 /// What a node does after one particular start.
 #[derive(Clone, Copy)]
@@ -228,6 +230,7 @@ impl Launcher {
         // The URL has a token, so it stays off the command line.
         command.envs(self.fork_source.iter().map(|url| ("SUNDOG_FORK_SOURCE", url)));
         command.env(STARTING_VARIABLE, layout.starting());
+        command.env(CLUSTER_VARIABLE, layout.cluster());
 
         command
             .args(["validator", "--supervisor-rpc", "--log"])

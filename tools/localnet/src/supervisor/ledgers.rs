@@ -20,6 +20,10 @@ pub trait Ledgers {
     /// Removes the blocks above the root, so that the node fetches the cluster's versions of them.
     fn discard_unrooted(&self, ledger: &Path) -> anyhow::Result<()>;
 
+    /// Rolls a ledger back to the block of `slot`, and roots a block on top that removes the stake of all validators but
+    /// those with these identities. Returns that block's slot, and how many vote accounts lost their stake.
+    fn destake(&self, ledger: &Path, slot: Slot, kept: &[Pubkey]) -> anyhow::Result<(Slot, usize)>;
+
     /// Roots all ledgers at one block after a power cut, and voids the towers. Returns notices for the user.
     fn recover(&self, ledgers: &[PathBuf], nodes: &[(Pubkey, u64)], forks: &HardForks) -> anyhow::Result<Vec<String>>;
 }

@@ -153,8 +153,29 @@ impl Localnet {
         Ok(())
     }
 
+    /// Fails while a node without a ledger could not join. It cannot replay a block that removed stake, so it needs a
+    /// state from after that block, with its checkpoint.
+    fn check_joinable(&self) -> anyhow::Result<()> {
+        let Registry { layout, plan, .. } = &self.registry;
+        let Some(destake) = plan.destakes.iter().filter(|slot| plan.hard_forks.contains(slot)).max() else {
+            return Ok(());
+        };
+
+        let mut roots = layout.roots().into_iter();
+        if !roots.any(|root| root.slot.get() >= *destake && !root.checkpoints().is_empty()) {
+            bail!(
+                "a node without a ledger cannot join yet, because the nodes serve no state from after stake was \
+                 removed; try again once about 300 blocks have followed that restart"
+            );
+        }
+        Ok(())
+    }
+
     /// Starts a node, after stopping it if it runs.
     pub(crate) fn restart(&mut self, node: usize, boot: Boot) -> anyhow::Result<()> {
+        if !FjallStore::is_at(&self.registry.layout.of_node(node, "ledger")) {
+            self.check_joinable()?;
+        }
         if self.registry.is_running(node) {
             self.check_startable([node])?;
             self.processes.stop(&mut self.registry, node)?;
@@ -169,6 +190,7 @@ impl Localnet {
 
     /// Starts a new node, with a stake in SOL or without, and returns its number.
     pub(crate) fn add(&mut self, stake: Option<u64>, region: Option<Region>) -> anyhow::Result<usize> {
+        self.check_joinable()?;
         self.registry.place_next(region)?;
         let Registry { layout, cluster, .. } = &self.registry;
         let node = self.registry.count();

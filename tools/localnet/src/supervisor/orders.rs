@@ -31,7 +31,7 @@ impl Localnet {
                     self.registry.cluster.nodes[node].rpc
                 )
             }
-            FaultCommand::HardFork(slot) => hard_fork::restart(self, ledgers, *slot)?.to_string(),
+            FaultCommand::HardFork(order) => hard_fork::restart(self, ledgers, *order)?.to_string(),
         };
         self.timers.set(&mut self.registry.cluster, order)?;
 

@@ -10,14 +10,15 @@
 use super::{clock_wait::ClockWait, lagging, launcher::Boot, localnet::Localnet, registry::Registry};
 use crate::{
     directory::{
-        gateway,
+        earlier_chains, gateway,
         saves::{Store, disk::Disk, manifest::Manifest, stop_on},
     },
     genesis::plan::Plan,
 };
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
 use sundog_client::Client;
+use sundog_console::events::{Code, Problem};
 use sundog_os::kernel::process::{self, Signal};
 use sundog_rpc::Commitment;
 
@@ -86,6 +87,11 @@ pub(super) fn restore(localnet: &mut Localnet, name: &str) -> anyhow::Result<Str
         layout: &registry.layout.clone(),
         disk: Disk { fault_point },
     };
+    if !store.names().contains(name)
+        && let Some(advice) = earlier_chains::advice(&registry.layout, name)
+    {
+        bail!(Problem::new(Code::NoSuchSave).text(advice));
+    }
     let manifest = store.manifest(name)?;
     ensure!(
         manifest.genesis_hash == registry.cluster.genesis_hash,

@@ -44,6 +44,7 @@ use sundog_console::{
     hub::Hub,
 };
 use sundog_debug::coverage::Collector;
+use sundog_faults::{FaultCommand, Order};
 use sundog_os::systemd::{self, Notification};
 use sundog_storage::files;
 use sundog_terminal::{live, tell};
@@ -335,8 +336,14 @@ impl<'a> Session<'a> {
         let localnet = &mut *self.localnet;
         let mut restart = None;
         let done = asked.request.order().and_then(|order| match (order, &asked.request) {
-            (_, Request::HardFork { slot }) => Ok(restart
-                .insert(hard_fork::restart(localnet, self.ledgers, *slot)?)
+            (
+                Some(Order {
+                    verb: FaultCommand::HardFork(order),
+                    ..
+                }),
+                Request::HardFork { .. },
+            ) => Ok(restart
+                .insert(hard_fork::restart(localnet, self.ledgers, order)?)
                 .to_string()),
             (None, Request::Save { name }) => rollback::save(localnet, name),
             (None, Request::Restore { name }) => rollback::restore(localnet, name),

@@ -249,7 +249,36 @@ fn a_cache_that_is_named_as_the_source_has_every_account_that_exists() {
     let (source, start) = rig.start_pinned("cache").expect("a fork");
     assert_eq!(start.first_slot(), Some(SLOT));
     assert_eq!([1, 2].map(|number| lamports(&source, number)), [Some(10), None]);
-    assert_eq!(source.scan(&whole_program()), Ok(Vec::new()));
+    drop(source);
+
+    // No earlier read has imported the account.
+    let (source, _) = rig.start_pinned("cache").expect("a fork");
+    assert_eq!(source.scan(&whole_program()), Ok(vec![address(1)]));
+}
+
+#[test]
+fn a_resume_refuses_a_source_that_has_become_another_cluster() {
+    let rig = Rig::new();
+    let start = |line: &[&str]| -> anyhow::Result<()> {
+        let line = [&["--validators=1"], line].concat();
+        let (plan, run) = prepare(in_directory(rig.directory.path(), &line).unwrap(), &|_| ())?;
+        Ok(sundog_storage::files::write_json(
+            &run.layout.plan(),
+            &super::Plan { untried: false, ..plan },
+        )?)
+    };
+    start(&["--fork", &rig.host]).unwrap();
+    start(&[]).unwrap();
+
+    lock(&rig.cluster).genesis = 1;
+    for line in [&[][..], &["--fork", &rig.host]] {
+        let refusal = format!("{:#}", start(line).unwrap_err());
+        assert!(
+            refusal.contains(&format!("but its source has {}", address(1))),
+            "{refusal}"
+        );
+    }
+    start(&["--fork", &rig.host, "--reset"]).unwrap();
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod cloning;
 mod directories;
+mod examples;
 mod fork_gates;
 mod forks;
 mod mainnet;
@@ -9,7 +10,7 @@ mod options;
 
 use crate::{
     StartArgs, directory,
-    flags::{Persona, environment::Environment},
+    flags::{Flag, Persona, environment::Environment},
     genesis::plan::{Plan, tests::parsed},
     spec::{LocalnetSpec, RunSpec},
 };

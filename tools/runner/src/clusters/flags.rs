@@ -16,7 +16,7 @@ const DEFAULT_EPOCH_SLOTS: u64 = 8_192;
 /// Parses the user's flags, and makes their paths absolute, because the localnet may start in another directory.
 pub(super) fn parse(words: &[String]) -> anyhow::Result<FlagLine> {
     let mut flags = FlagLine::parse(words)?;
-    flags.resolve_paths()?;
+    flags.resolve_paths();
     Ok(flags)
 }
 

@@ -19,7 +19,7 @@ use sundog_debug::{
     Workspace,
     coverage::{Collector, Coverage, Survey},
 };
-use sundog_storage::files;
+use sundog_storage::files::{self, ChosenFile};
 use sundog_terminal::{invocation::meant, say, say_json, tell};
 use verdict::{FAILED, Thresholds};
 
@@ -64,7 +64,7 @@ pub fn coverage(args: &CoverageArgs) -> ExitCode {
             .map_or_else(|| workspace.target().join("coverage"), meant);
         // Check the paths first, so that a bad one does not cost a whole run.
         files::make_directory(&directory)?;
-        files::check_replaceable(&[directory.join(PAGE_FILE), directory.join(LCOV_FILE)], PAGE_TITLE)?;
+        report_files(&directory).iter().try_for_each(ChosenFile::check)?;
 
         let (ending, coverage) = measure(args, &workspace, interrupt)?;
         let written = write_files(&directory, &coverage);
@@ -126,9 +126,14 @@ fn measure(args: &CoverageArgs, workspace: &Workspace, interrupt: &Interrupt) ->
 /// earlier run.
 fn write_files(directory: &Path, coverage: &Coverage) -> anyhow::Result<()> {
     files::make_directory(directory)?;
-    files::write_whole(&directory.join(PAGE_FILE), page::render(coverage).as_bytes())?;
-    Ok(files::write_whole(
-        &directory.join(LCOV_FILE),
-        coverage.lcov().as_bytes(),
-    )?)
+    let [page, lcov] = report_files(directory);
+    let written = page.write(page::render(coverage).as_bytes());
+    Ok(written.and(lcov.write(coverage.lcov().as_bytes()))?)
+}
+
+fn report_files(directory: &Path) -> [ChosenFile; 2] {
+    [
+        ChosenFile::new(directory.join(PAGE_FILE), |head| head.contains(PAGE_TITLE)),
+        ChosenFile::new(directory.join(LCOV_FILE), |head| head.starts_with("TN:sundog\n")),
+    ]
 }

@@ -228,7 +228,7 @@ mod tests {
         refuses(
             after(
                 Report {
-                    command: "other".into(),
+                    command: "sundog other".into(),
                     ..shard("1/2", None)
                 },
                 "",

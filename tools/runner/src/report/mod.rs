@@ -25,7 +25,7 @@ use std::{
 };
 use sundog_gateway::journal::Record;
 use sundog_reports::queries::text::counted;
-use sundog_storage::files;
+use sundog_storage::files::{self, ChosenFile};
 use sundog_terminal::text::escape_xml;
 use sundog_types::quote::printable_lines;
 
@@ -297,13 +297,20 @@ impl Report {
     /// Writes all three files. Each is replaced atomically.
     pub(crate) fn write(&self, directory: &Path) -> anyhow::Result<()> {
         files::make_directory(directory)?;
-        let paths = ["html", "json", "xml"].map(|extension| self.path(directory, extension));
-        files::check_replaceable(&paths, html::TITLE)?;
+        let file = |extension, is_own| ChosenFile::new(self.path(directory, extension), is_own);
+        let page = file("html", |head| head.contains(html::TITLE));
+        let json = file("json", |head| {
+            head.starts_with(r#"{"command":"#) && head.contains("sundog ")
+        });
+        let xml = file("xml", |head| head.contains(r#"<testsuite name="sundog "#));
 
-        let [page, json, xml] = paths;
-        files::write_whole(&page, html::render(self).as_bytes())?;
-        files::write_whole(&json, &serde_json::to_vec(self)?)?;
-        Ok(files::write_whole(&xml, junit::render(self).as_bytes())?)
+        // One file in the way does not cost the others.
+        let written = [
+            page.write(html::render(self).as_bytes()),
+            json.write(&serde_json::to_vec(self)?),
+            xml.write(junit::render(self).as_bytes()),
+        ];
+        Ok(written.into_iter().collect::<Result<(), _>>()?)
     }
 }
 

@@ -5,6 +5,7 @@ use super::{World, addresses::Dns, event::Event, hard_fork};
 use crate::{Play as _, cuts::Cuts};
 use solana_signer::Signer as _;
 use std::{iter, sync::Arc, time::Duration};
+use sundog_faults::hard_fork::HardForkOrder;
 use sundog_faults::{Act, Fault, FaultCommand, File, Flow, Network, Refusal, refuse};
 use sundog_types::compact::CompactSort;
 
@@ -23,7 +24,7 @@ impl World {
         self.set_faults(faults);
         match *command {
             FaultCommand::Act(node, act) => self.act_on(node, act),
-            FaultCommand::HardFork(slot) => return self.hard_fork(slot),
+            FaultCommand::HardFork(order) => return self.hard_fork(order),
             _ => {}
         }
         Ok(())
@@ -245,16 +246,21 @@ impl World {
 
     /// Restarts the running nodes from a slot, by default the newest confirmed one. If that is refused, they restart
     /// unchanged.
-    fn hard_fork(&mut self, slot: Option<u64>) -> Result<(), Refusal> {
+    fn hard_fork(&mut self, order: HardForkOrder) -> Result<(), Refusal> {
         let mut running = self.hosts_up();
         for host in &running {
             self.stop(*host);
         }
 
         // The nodes that have the block start first, because the others must fetch it from them.
-        let prepared = hard_fork::prepare(&mut self.hosts, self.genesis.consensus(), &running, slot);
+        let scheme = self.work.verifier.scheme();
+        let prepared = hard_fork::prepare(&mut self.hosts, self.genesis.consensus(), scheme, &running, order);
         if let Ok(fork) = &prepared {
             running.compact_sort_by_key(|host| !fork.holders.contains(host));
+            if order.destakes {
+                let stakes = hard_fork::stakes_at_root(&self.hosts);
+                self.checkers.set_stakes(sundog_types::Slot::new(fork.slot), stakes);
+            }
         }
         for host in running {
             self.act_on(host, Act::RESTART);

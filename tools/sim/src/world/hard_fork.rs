@@ -3,15 +3,20 @@
 use super::host::Host;
 use solana_signer::Signer as _;
 use std::sync::Arc;
-use sundog_faults::{Refusal, hard_fork::HardFork};
-use sundog_types::{ConsensusKind, Pubkey, Slot, store::Store};
+use sundog_faults::{
+    Refusal,
+    hard_fork::{HardFork, HardForkOrder},
+};
+use sundog_node::Gone;
+use sundog_types::{ConsensusKind, Pubkey, Slot, alpenglow::Scheme, store::Store};
 
 /// Chooses the block to restart from, and prepares the stopped hosts for it. `running` lists those that start again.
 pub(super) fn prepare(
     hosts: &mut [Host],
     consensus: ConsensusKind,
+    scheme: Scheme,
     running: &[usize],
-    requested_slot: Option<u64>,
+    order: HardForkOrder,
 ) -> Result<HardFork, Refusal> {
     let identities: Vec<Pubkey> = hosts.iter().map(|host| host.identity.pubkey()).collect();
     let mut surveys = Vec::new();
@@ -34,7 +39,11 @@ pub(super) fn prepare(
         .filter_map(|host| host.observed.view.as_ref())
         .max_by_key(|view| view.confirmed.slot());
     let timeline = newest.map(|view| view.timeline()).unwrap_or_default();
-    let fork = HardFork::plan_numbered(&surveys, consensus, requested_slot, &|slot| timeline.rpc_slot(slot))?;
+    let mut fork = HardFork::plan_numbered(&surveys, consensus, order, &|slot| timeline.rpc_slot(slot))?;
+    let last_kept = Slot::new(fork.slot);
+    if order.destakes {
+        destake(hosts, running, scheme, &mut fork)?;
+    }
     let fork_slot = Slot::new(fork.slot);
 
     for (index, host) in hosts.iter_mut().enumerate() {
@@ -47,16 +56,57 @@ pub(super) fn prepare(
 
         // Later slots will get new blocks, which must not count as conflicts with the old ones.
         let newest_kept = if has_block {
-            fork_slot
+            last_kept
         } else {
             Slot::new(surveys[index].root.unwrap_or_default())
         };
         host.observed.blocks.retain(|slot, _| *slot <= newest_kept);
         host.observed.parents.retain(|slot, _| *slot <= newest_kept);
 
+        if order.destakes {
+            host.observed.parents.insert(fork_slot, last_kept);
+        }
+
         host.restart.hard_forks.push(fork_slot);
         host.restart.wait_at = has_block.then_some(fork_slot);
         host.restart.bank_hash = None;
     }
     Ok(fork)
+}
+
+/// Each host's stake in the epoch of the first host's root.
+pub(super) fn stakes_at_root(hosts: &[Host]) -> Vec<u64> {
+    let identities: Vec<Pubkey> = hosts.iter().map(|host| host.identity.pubkey()).collect();
+    let survey = sundog_node::survey(hosts[0].store.clone(), None, &identities, 0);
+    survey
+        .expect("a simulated disk holds what a node wrote")
+        .stakes
+        .into_values()
+        .collect()
+}
+
+/// Adds the block that removes the stake of the stopped hosts to every ledger, and moves `fork` to that block.
+fn destake(hosts: &mut [Host], running: &[usize], scheme: Scheme, fork: &mut HardFork) -> Result<(), Refusal> {
+    let kept = Vec::from_iter(running.iter().map(|host| hosts[*host].identity.pubkey()));
+    let source = &hosts[fork.holders[0]];
+    let (store, blocks, parents) = (
+        source.store.copy(),
+        source.observed.blocks.clone(),
+        source.observed.parents.clone(),
+    );
+
+    let last_kept = Slot::new(fork.slot);
+    for (index, host) in hosts.iter_mut().enumerate() {
+        if !fork.holders.contains(&index) {
+            host.store = Arc::new(store.copy());
+            host.observed.blocks.clone_from(&blocks);
+            host.observed.parents.clone_from(&parents);
+            fork.holders.push(index);
+        }
+
+        let store: Arc<dyn Store> = host.store.clone();
+        let destaked = sundog_node::destake(scheme, &store, last_kept, Gone::AllBut(&kept));
+        fork.slot = destaked.map_err(|error| Refusal(error.to_string()))?.slot.get();
+    }
+    Ok(())
 }

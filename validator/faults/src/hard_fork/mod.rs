@@ -61,12 +61,22 @@ impl StoppedNode {
     }
 }
 
+/// What the user asks of a restart.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct HardForkOrder {
+    /// The block to restart from. By default it is the newest confirmed one.
+    pub slot: Option<u64>,
+    /// Whether the nodes that are not running lose their stake. A node that lacks the block then gets a copy of a
+    /// holder's ledger, because it could not fetch the block that removes the stake.
+    pub destakes: bool,
+}
+
 /// How a cluster restarts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HardFork {
     pub slot: u64,
-    /// The nodes whose ledgers hold the block, at least one of them running. The others must discard their unrooted
-    /// blocks, or they would root whichever block they have in that slot.
+    /// The nodes whose ledgers hold the block. Unless stake is removed, one of them is running. The others must discard
+    /// their unrooted blocks, or they would root whichever block they have in that slot.
     pub holders: Vec<usize>,
     /// The slots of the confirmed blocks that are rolled back, each with a node whose ledger holds it.
     pub lost: BTreeMap<u64, Option<usize>>,
@@ -80,20 +90,28 @@ impl HardFork {
     /// # Errors
     /// If the cluster cannot restart from that block. The message names the nodes to start, or the possible slots.
     pub fn plan(nodes: &[StoppedNode], consensus: ConsensusKind, requested: Option<u64>) -> Result<Self, Refusal> {
-        Self::plan_numbered(nodes, consensus, requested, &|slot| RpcSlot::new(slot.get()))
+        let order = HardForkOrder {
+            slot: requested,
+            destakes: false,
+        };
+        Self::plan_numbered(nodes, consensus, order, &|slot| RpcSlot::new(slot.get()))
     }
 
-    /// The same for a chain that may have traveled in time. A refusal has RPC's numbers, and so may `requested`.
+    /// The same for a chain that may have traveled in time. A refusal has RPC's numbers, and so may the order.
     ///
     /// # Errors
     /// As [`Self::plan`].
     pub fn plan_numbered(
         nodes: &[StoppedNode],
         consensus: ConsensusKind,
-        requested: Option<u64>,
+        order: HardForkOrder,
         numbering: &dyn Fn(Slot) -> RpcSlot,
     ) -> Result<Self, Refusal> {
-        let cluster = Cluster::new(nodes, consensus, numbering)?;
+        let requested = order.slot;
+        let cluster = Cluster {
+            destakes: order.destakes,
+            ..Cluster::new(nodes, consensus, numbering)?
+        };
         let confirmed = cluster.confirmed();
         let block = match requested {
             Some(slot) => cluster.requested(slot)?,
@@ -110,6 +128,15 @@ impl HardFork {
         }
         if requested.is_none() {
             cluster.check_default(block, lost.keys().next_back())?;
+        }
+        if order.destakes {
+            cluster.check_destake()?;
+            return Ok(Self {
+                slot,
+                holders,
+                lost,
+                awaited: Vec::new(),
+            });
         }
         if !holders.iter().any(|holder| nodes[*holder].was_running) {
             let slot = cluster.number(slot);
@@ -156,6 +183,7 @@ struct Cluster<'a> {
     consensus: ConsensusKind,
     numbering: &'a dyn Fn(Slot) -> RpcSlot,
     stakes: Vec<u64>,
+    destakes: bool,
     /// The highest root. No node can go back behind its root.
     root: Block,
     /// Every ledger's descendants of that root.
@@ -193,6 +221,7 @@ impl<'a> Cluster<'a> {
             consensus,
             numbering,
             stakes,
+            destakes: false,
             root,
             blocks,
         })
@@ -224,7 +253,12 @@ impl<'a> Cluster<'a> {
     /// Whether the holders of a block can continue from it alone. The votes of a node that has to fetch the block count
     /// only once the others have rooted new blocks, because until then its tower conflicts with its vote account.
     fn can_restart_at(&self, block: Block) -> bool {
-        self.can_confirm(self.holders(block))
+        let holders = self.holders(block);
+        if self.destakes {
+            !holders.is_empty()
+        } else {
+            self.can_confirm(holders)
+        }
     }
 
     /// The fork that ends at a slot, as a node saw it. A killed node may have voted for a block that it never wrote, so
@@ -321,10 +355,23 @@ impl<'a> Cluster<'a> {
             );
         }
         if let Some(other) = lost.map(|other| self.number(*other)) {
+            let hint = if self.destakes {
+                " (a fork that began after the lost validators had stopped was not confirmed)"
+            } else {
+                ""
+            };
             refuse!(
                 "slots {other} and {slot} are on different forks, and either may have been confirmed; pass the one to \
-                 keep to --hard-fork"
+                 keep to --hard-fork{hint}"
             );
+        }
+        Ok(())
+    }
+
+    fn check_destake(&self) -> Result<(), Refusal> {
+        let running = (0..self.nodes.len()).filter(|node| self.nodes[*node].was_running);
+        if self.stake(running) == 0 {
+            refuse!("no running node has stake, so none would be left; first start the nodes that keep theirs");
         }
         Ok(())
     }

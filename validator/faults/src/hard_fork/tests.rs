@@ -238,7 +238,7 @@ fn confirmed_blocks_that_cannot_all_be_kept_are_never_dropped_by_default() {
 fn after_time_travel_a_slot_is_read_as_rpcs_and_otherwise_as_the_ledgers() {
     let nodes = [node(&CHAIN, 14), node(&CHAIN, 14), node(&CHAIN, 14)];
     let plan = |offset: u64, requested| {
-        HardFork::plan_numbered(&nodes, ConsensusKind::Tower, Some(requested), &|slot| {
+        HardFork::plan_numbered(&nodes, ConsensusKind::Tower, at(requested), &|slot| {
             RpcSlot::new(slot.get() + offset)
         })
     };
@@ -253,11 +253,39 @@ fn after_time_travel_a_slot_is_read_as_rpcs_and_otherwise_as_the_ledgers() {
     );
 
     let nodes = [node(&CHAIN, 14), node(&CHAIN[..2], 11), node(&CHAIN[..2], 11)];
-    let refusal = HardFork::plan_numbered(&nodes, ConsensusKind::Tower, Some(14), &|slot| {
+    let refusal = HardFork::plan_numbered(&nodes, ConsensusKind::Tower, at(14), &|slot| {
         RpcSlot::new(slot.get() + 5_000)
     });
     assert!(
         refusal.unwrap_err().0.contains("too little stake"),
         "the ledger's slot 14 is above the root"
     );
+}
+
+#[test]
+fn a_destake_keeps_a_confirmed_block_that_only_stopped_nodes_have() {
+    let destake = |nodes: &[StoppedNode]| {
+        let order = HardForkOrder {
+            slot: None,
+            destakes: true,
+        };
+        HardFork::plan_numbered(nodes, ConsensusKind::Tower, order, &|slot| RpcSlot::new(slot.get()))
+    };
+    let ahead = stopped(node(&CHAIN, 14));
+    let chosen = destake(&[ahead.clone(), ahead.clone(), node(&CHAIN[..1], 11)]).unwrap();
+    assert_eq!((chosen.slot, chosen.holders, chosen.awaited), (14, vec![0, 1], vec![]));
+
+    // Without its ledger and tower, the lost node may have confirmed either fork.
+    let refusal = destake(&[StoppedNode::default(), node(&CHAIN, 14), node(&FORKED, 20)]).unwrap_err();
+    assert!(
+        refusal.0.contains("slots 14 and 20 are on different forks"),
+        "{refusal}"
+    );
+}
+
+const fn at(slot: u64) -> HardForkOrder {
+    HardForkOrder {
+        slot: Some(slot),
+        destakes: false,
+    }
 }

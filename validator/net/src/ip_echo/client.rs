@@ -2,10 +2,15 @@
 
 use super::{IpEchoResponse, PORTS_MAX, RESPONSE_BYTES, Request, TIMEOUT};
 use std::{
+    hash::{BuildHasher as _, RandomState},
     io::{self, Read as _, Write as _},
     net::{Shutdown, SocketAddr, TcpStream},
     time::{Duration, Instant},
 };
+
+/// How long a node may stay busy with another request of our address: a little longer than one exchange may take.
+const BUSY_TIMEOUT: Duration = TIMEOUT.saturating_add(Duration::from_secs(1));
+const PAUSE_MS_MAX: u64 = 100;
 
 /// Why an IP echo request failed.
 #[derive(Debug, thiserror::Error)]
@@ -44,11 +49,30 @@ fn no_response_hint(tcp: &[u16]) -> String {
 
 /// Asks the node whose gossip listens at `address`. It first sends a byte to each of our `udp` ports and connects to
 /// each of our `tcp` ports, at most `PORTS_MAX` of each; if it cannot connect to one of them there is no response.
-/// Blocks for at most about twice [`TIMEOUT`].
+/// Blocks for up to a few times [`TIMEOUT`].
+///
+/// A node serves one request of an address at a time, and closes the other connections. Without `tcp` ports, that is the
+/// only reason for no response, so this waits for its turn.
 ///
 /// # Errors
 /// [`EchoError`] says why there is no response and what to do.
 pub fn ask(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<IpEchoResponse, EchoError> {
+    let deadline = Instant::now() + BUSY_TIMEOUT;
+    loop {
+        match ask_once(address, tcp, udp) {
+            Err(EchoError::NoAnswer { .. }) if tcp.is_empty() && Instant::now() < deadline => pause(),
+            result => return result,
+        }
+    }
+}
+
+/// Waits for a random time, so that nodes which started together stop colliding.
+pub(super) fn pause() {
+    let random = RandomState::new().hash_one(());
+    std::thread::sleep(Duration::from_millis(random % PAUSE_MS_MAX));
+}
+
+fn ask_once(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<IpEchoResponse, EchoError> {
     let request = Request {
         tcp: pad_ports(tcp)?,
         udp: pad_ports(udp)?,
@@ -126,7 +150,7 @@ mod tests {
             let _ = stream.write_all(first).and_then(|()| stream.flush());
             let _ = stream.write_all(second);
         });
-        let answer = ask(address, &[], &[]);
+        let answer = ask_once(address, &[], &[]);
         server.join().expect("no panic");
         answer
     }

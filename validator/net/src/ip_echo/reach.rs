@@ -1,6 +1,6 @@
 //! Checks that a node's ports are reachable from outside, by asking another node to probe them.
 
-use super::{EchoError, PORTS_MAX, ask};
+use super::{EchoError, PORTS_MAX, ask, client::pause};
 use std::{
     fmt, io,
     net::{SocketAddr, UdpSocket},
@@ -9,6 +9,8 @@ use std::{
 
 /// How often a port is tried, since a datagram may get lost.
 const TRIES: usize = 3;
+/// How often a TCP probe may end at once without a response. A busy node looks the same as a refused connection.
+const REFUSALS_MAX: usize = 12;
 /// How long after the TCP response a UDP probe may still arrive.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a socket is checked.
@@ -45,7 +47,7 @@ impl fmt::Display for UnreachablePort {
 /// If that node does not respond at all.
 pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<UnreachablePort>, EchoError> {
     // Ask without ports first. If even that fails, a later failure would say nothing about our ports.
-    ask_with_retries(address, &[], &[])?;
+    ask(address, &[], &[])?;
 
     // We can see which UDP probes arrive, so one request covers several ports.
     let mut unreached = Vec::new();
@@ -55,7 +57,7 @@ pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<Unreach
 
     // One unreachable TCP port suppresses the whole response, so each needs its own request.
     for (key, port) in ports.tcp {
-        if ask_with_retries(address, &[*port], &[]).is_err() {
+        if !is_reachable_tcp(address, *port)? {
             unreached.push(UnreachablePort {
                 protocol: "TCP",
                 port: *port,
@@ -66,16 +68,24 @@ pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<Unreach
     Ok(unreached)
 }
 
-/// Retries a failed request, because the server may be busy with another node at our address.
-fn ask_with_retries(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<(), EchoError> {
-    let mut last = Ok(());
-    for _ in 0..TRIES {
-        last = ask(address, tcp, udp).map(|_| ());
-        if last.is_ok() {
+/// Whether the node can connect to a port. Each try follows a response without ports, so a busy node uses up none of them.
+fn is_reachable_tcp(address: SocketAddr, port: u16) -> Result<bool, EchoError> {
+    let mut timeouts = 0;
+    for _ in 0..REFUSALS_MAX {
+        let asked = Instant::now();
+        if ask(address, &[port], &[]).is_ok() {
+            return Ok(true);
+        }
+
+        // A firewall that drops packets makes each try last, and a busy node never does.
+        timeouts += usize::from(asked.elapsed() > DELIVERY_TIMEOUT);
+        if timeouts == TRIES {
             break;
         }
+        pause();
+        ask(address, &[], &[])?;
     }
-    last
+    Ok(false)
 }
 
 /// Has up to [`PORTS_MAX`] sockets probed, and returns those that received nothing.
@@ -87,7 +97,7 @@ fn unreachable_udp(
     let mut waiting: Vec<_> = sockets.to_vec();
     for _ in 0..TRIES {
         let ports: Vec<u16> = waiting.iter().map(|(_, socket)| port(socket)).collect();
-        ask_with_retries(address, &[], &ports)?;
+        ask(address, &[], &ports)?;
 
         let deadline = Instant::now() + DELIVERY_TIMEOUT;
         while !waiting.is_empty() && Instant::now() < deadline {
@@ -132,6 +142,43 @@ mod tests {
         let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
         socket.set_nonblocking(true).expect("a setting");
         socket
+    }
+
+    #[test]
+    fn a_node_that_is_busy_for_most_requests_is_not_taken_for_a_closed_port() {
+        use std::io::{Read as _, Write as _};
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let address = listener.local_addr().expect("bound");
+        let response = crate::ip_echo::IpEchoResponse {
+            public_ip: address.ip(),
+            shred_version: None,
+        };
+
+        // It closes the first four connections, and the first four that name a port.
+        let server = std::thread::spawn(move || {
+            let mut refusals = [4, 4];
+            loop {
+                let mut stream = listener.accept().expect("a client").0;
+                let mut request = [0; 21];
+                stream.read_exact(&mut request).expect("a request");
+                let has_port = request[4..6] != [0, 0];
+                if refusals[usize::from(has_port)] > 0 {
+                    refusals[usize::from(has_port)] -= 1;
+                    continue;
+                }
+                stream.write_all(&response.encode()).expect("written");
+                if has_port {
+                    return;
+                }
+            }
+        });
+
+        let tcp = [("open", 7)];
+        assert_eq!(
+            unreachable(address, &Ports { tcp: &tcp, udp: &[] }).expect("an answer"),
+            []
+        );
+        server.join().expect("no panic");
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

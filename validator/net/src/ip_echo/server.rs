@@ -29,7 +29,7 @@ const WEB_BYTES_MAX: u64 = 8_192;
 /// The response to clients that mistake this for a web server.
 const NO_WEB_SERVER: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 93\r\nConnection: close\r\n\r\nThis is the IP echo of a Solana gossip port, no web server; JSON-RPC listens on its own port\n";
 
-/// Addresses that have a request open. Each may have one, except loopback, where many nodes may run.
+/// Addresses that have a request open. Each may have one, except this machine's own, where many nodes may run.
 #[derive(Clone, Default)]
 struct ActiveAddresses(Arc<Mutex<BTreeSet<IpAddr>>>);
 
@@ -41,8 +41,9 @@ struct AddressPermit {
 
 impl ActiveAddresses {
     /// At most [`CONNECTIONS_MAX`] addresses are listed: each has a connection.
-    fn try_acquire(&self, ip: IpAddr) -> Option<AddressPermit> {
-        if !ip.is_loopback() && !lock(&self.0).insert(ip) {
+    fn try_acquire(&self, ip: IpAddr, local_ip: Option<IpAddr>) -> Option<AddressPermit> {
+        let is_own = ip.is_loopback() || local_ip == Some(ip);
+        if !is_own && !lock(&self.0).insert(ip) {
             return None;
         }
         Some(AddressPermit {
@@ -80,7 +81,8 @@ async fn serve_at_most(
             traffic.refuse(Refused::Connection);
             continue;
         };
-        let Some(address_permit) = active.try_acquire(from.ip().to_canonical()) else {
+        let local_ip = stream.local_addr().ok().map(|local| local.ip().to_canonical());
+        let Some(address_permit) = active.try_acquire(from.ip().to_canonical(), local_ip) else {
             traffic.refuse(Refused::ConnectionOfAddress);
             continue;
         };
@@ -250,17 +252,19 @@ mod tests {
     }
 
     #[test]
-    fn each_address_except_loopback_has_one_request_at_a_time() {
+    fn each_address_except_this_machines_has_one_request_at_a_time() {
         let active = ActiveAddresses::default();
         let far = IpAddr::from([203, 0, 113, 9]);
-        let address_permit = active.try_acquire(far).expect("the first");
-        assert!(active.try_acquire(far).is_none());
-        assert!(active.try_acquire([203, 0, 113, 8].into()).is_some());
+        let address_permit = active.try_acquire(far, None).expect("the first");
+        assert!(active.try_acquire(far, None).is_none());
+        assert!(active.try_acquire([203, 0, 113, 8].into(), None).is_some());
         drop(address_permit);
-        assert!(active.try_acquire(far).is_some());
+        assert!(active.try_acquire(far, None).is_some());
+        let own = [(); 2].map(|()| active.try_acquire(far, Some(far)));
+        assert!(own.iter().all(Option::is_some));
         let here = IpAddr::from([127, 0, 0, 1]);
         let permits: Vec<_> = (0..CONNECTIONS_MAX + 1)
-            .filter_map(|_| active.try_acquire(here))
+            .filter_map(|_| active.try_acquire(here, None))
             .collect();
         assert_eq!(
             permits.len(),

@@ -18,7 +18,7 @@ mod shred_feed;
 
 pub use receiver::receive;
 pub use sender::{Outgoing, OutgoingShred};
-pub use shred_feed::{ShredFeed, ShredReceivers};
+pub use shred_feed::{ShredFeed, ShredReceivers, resolve_all};
 
 use crate::{
     faults::Faults,

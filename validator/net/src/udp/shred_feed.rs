@@ -49,8 +49,11 @@ impl ShredReceivers {
     }
 }
 
-/// An empty value stands for no receiver, and an address that is named twice gets one copy.
-fn resolve_all(names: &[String]) -> anyhow::Result<Vec<SocketAddr>> {
+/// Resolves the addresses to which a node sends copies. An empty value stands for none, and a repeated one counts once.
+///
+/// # Errors
+/// If one has no IPv4 address, or there are too many.
+pub fn resolve_all(names: &[String]) -> anyhow::Result<Vec<SocketAddr>> {
     let mut receivers = Vec::new();
     for name in names.iter().map(|name| name.trim()).filter(|name| !name.is_empty()) {
         let shown = quote(name);

@@ -81,6 +81,7 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
                 show(elapsed, plain("timing", details));
             }
             Record::LeadWithoutVote => show(elapsed, plain("setting", "the node leads without a vote".to_owned())),
+            Record::TpuPeers { .. } => show(elapsed, plain("setting", "RPC sends to fixed TPUs".to_owned())),
             Record::AgaveTpu { .. } => show(elapsed, plain("setting", "the TPU follows Agave's rules".to_owned())),
             Record::Full => show(elapsed, plain("full", "the recording reached its limit".to_owned())),
             Record::Outcome { .. } => {}

@@ -100,6 +100,15 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
             Some(Record::Timing(timing)) => boot.timing = timing.into(),
             Some(Record::LeadWithoutVote) => boot.leads_without_vote = true,
             Some(Record::AgaveTpu { relays_staked }) => boot.tpu_rules = TpuRules::Agave { relays_staked },
+            Some(Record::TpuPeers {
+                addresses,
+                also_leaders,
+            }) => {
+                boot.tpu_peers = sundog_node::TpuPeers {
+                    addresses,
+                    also_leaders,
+                }
+            }
             _ => break,
         }
         record = reader.read()?;

@@ -87,6 +87,12 @@ impl Writer {
         if let TpuRules::Agave { relays_staked } = boot.tpu_rules {
             writer.write(&Record::AgaveTpu { relays_staked });
         }
+        if !boot.tpu_peers.addresses.is_empty() {
+            writer.write(&Record::TpuPeers {
+                addresses: boot.tpu_peers.addresses.clone(),
+                also_leaders: boot.tpu_peers.also_leaders,
+            });
+        }
         writer.write(&Record::Timing(boot.timing.into()));
         boot.store = Arc::new(MemoizingStore(Arc::clone(&boot.store)));
         Ok(writer)

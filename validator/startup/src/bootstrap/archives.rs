@@ -59,8 +59,9 @@ pub(super) struct Snapshot {
 }
 
 impl Snapshot {
-    /// Looks in the places where Agave does: each of these directories, and its `remote` subdirectory.
-    pub(super) fn find(directories: &[PathBuf]) -> Result<Option<Self>, FetchError> {
+    /// Looks in the places where Agave does: each of these directories, and its `remote` subdirectory. `counts` can leave
+    /// files out.
+    pub(super) fn find(directories: &[PathBuf], counts: impl Fn(&Path) -> bool) -> Result<Option<Self>, FetchError> {
         let mut archives = Vec::new();
         for directory in directories
             .iter()
@@ -74,6 +75,8 @@ impl Snapshot {
             };
             archives.extend(archives_in(&directory).with_context(unreadable)?);
         }
+
+        archives.retain(|archive| counts(&archive.path));
 
         let newest_on = |base: Option<u64>| {
             let candidates = archives.iter().filter(|archive| archive.name.base == base);
@@ -167,7 +170,7 @@ mod tests {
             )
             .unwrap();
         }
-        let found = Snapshot::find(&[directory.path().into(), directory.path().join("missing")]).unwrap()?;
+        let found = Snapshot::find(&[directory.path().into(), directory.path().join("missing")], |_| true).unwrap()?;
         Some((found.slot(), found.base.map(|base| base.name.slot)))
     }
 

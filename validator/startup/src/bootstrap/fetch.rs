@@ -19,7 +19,8 @@ use std::{
 };
 use sundog_net::ip_echo;
 use sundog_runtime::GenesisConfig;
-use sundog_storage::{files, snapshots, store::FjallStore};
+use sundog_storage::{files, snapshots::own::OwnArchives, store::FjallStore};
+use sundog_types::Slot;
 
 /// How long nodes with JSON-RPC are looked for in gossip if there is no genesis without them.
 pub(crate) const SEARCH: Duration = Duration::from_secs(60);
@@ -27,6 +28,8 @@ pub(crate) const SEARCH: Duration = Duration::from_secs(60);
 const SHORT_SEARCH: Duration = Duration::from_secs(15);
 /// How long peers are tried again after the last part has come.
 const PATIENCE: Duration = Duration::from_secs(120);
+/// How long a cluster that has just restarted may take to offer a state, which needs about 300 blocks.
+const FIRST_OFFER_WAIT: Duration = Duration::from_secs(300);
 
 /// Finds the genesis of a node: the file that is given, the one that was fetched earlier, or that of the cluster.
 /// Then gives the ledger its first state. Snapshot archives are looked for in it, and in `archive_directories`.
@@ -55,7 +58,9 @@ pub fn prepare(
     };
     clear_incomplete(ledger)?;
 
-    let given = Snapshot::find(&[&[ledger.to_owned()], archive_directories].concat())?;
+    let own_archives = OwnArchives::new(ledger, None);
+    let directories = [&[ledger.to_owned()], archive_directories].concat();
+    let given = Snapshot::find(&directories, |file| !own_archives.has_exported(file))?;
     if FjallStore::is_at(ledger) {
         given.map_or(Ok(()), |given| rejoin::from_archive(&given, ledger, &genesis))?;
         return Ok(genesis);
@@ -73,12 +78,12 @@ pub fn prepare(
     }
 
     // The node's own archives may be of the fork that its operator has just discarded, so its peers come first. Without
-    // peers, a start from genesis would begin a second chain.
-    let own = || Snapshot::find(&[snapshots::directory(ledger)]);
-    let snapshot = if given.is_some() {
-        given
-    } else {
-        own()?.filter(|_| is_alone(&entrypoints))
+    // peers, a start from an older state would begin a second chain, and lose what was finalized since.
+    let own = Snapshot::find(&[own_archives.directory().into()], |_| true)?;
+    let is_newest = |own: &Snapshot| given.as_ref().is_none_or(|given| given.slot() < own.slot());
+    let snapshot = match own {
+        Some(own) if is_newest(&own) && is_alone(&entrypoints) => Some(own),
+        _ => given,
     };
     snapshot.map_or(Ok(()), |snapshot| snapshot.make_ledger(ledger, &genesis))?;
     Ok(genesis)
@@ -125,7 +130,8 @@ fn fetch_state(
         return Ok(());
     }
     match cluster.map_or_else(|| Nodes::find(&entrypoints, SHORT_SEARCH), Ok) {
-        Ok(nodes) if !is_asked_for && !nodes.lack_first_blocks(genesis) => {}
+        Ok(nodes) if !is_asked_for && !nodes.lack_first_blocks(genesis) && last_destake(settings, &nodes).is_none() => {
+        }
         Ok(nodes) if nodes.own.is_empty() && settings.checkpoints().is_empty() => nodes.snapshot(ledger, genesis),
         Ok(nodes) => sync_state(settings, ledger, genesis, nodes)?,
         Err(FetchError::Nobody { silence, .. }) => {
@@ -144,6 +150,10 @@ pub fn unverified_genesis(settings: &Settings) -> Result<GenesisConfig, FetchErr
     Nodes::find(&settings.entrypoint_addresses(), SEARCH)?.genesis(None)
 }
 
+fn last_destake(settings: &Settings, nodes: &Nodes) -> Option<Slot> {
+    nodes.last_destake(settings.hard_forks.as_deref().unwrap_or_default())
+}
+
 /// Fills the ledger with a proven state. Leaves it empty if there is none, and the blocks since genesis can be had.
 fn sync_state(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, mut nodes: Nodes) -> Result<(), FetchError> {
     let mut sync = StateSync::new(settings, ledger, genesis)?;
@@ -160,7 +170,17 @@ fn sync_state(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, mut n
         .into());
     }
     sync.default_anchor(|| nodes.lack_first_blocks(genesis));
-    let mut deadline = Instant::now() + PATIENCE;
+    sync.last_destake = last_destake(settings, &nodes);
+    let can_replay = sync.last_destake.is_none();
+    if let Some(slot) = sync.last_destake {
+        // The stakes of the genesis may never have voted for any later block.
+        if settings.checkpoints().is_empty() {
+            return Err(FetchError::Checkpoint(genesis.epoch_schedule.get_epoch(slot.get())));
+        }
+        tracing::info!("the cluster has restarted without some stake, so this node needs a state from after that");
+    }
+
+    let mut deadline = Instant::now() + if can_replay { PATIENCE } else { FIRST_OFFER_WAIT };
     loop {
         let error = match sync.round(&nodes.own)? {
             Round::Done => return Ok(()),
@@ -171,7 +191,7 @@ fn sync_state(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, mut n
             Round::Unprovable(epoch) => Some(FetchError::Checkpoint(epoch)),
             Round::Nothing => (Instant::now() > deadline).then_some(FetchError::NoState),
         };
-        if (error.is_some() || !sync.has_begun()) && !nodes.lack_first_blocks(genesis) {
+        if (error.is_some() || !sync.has_begun()) && can_replay && !nodes.lack_first_blocks(genesis) {
             let why = error.map_or_else(|| "no peer offers a state yet".to_owned(), |error| error.to_string());
             tracing::warn!(why, "starting from genesis");
             sync.clear();

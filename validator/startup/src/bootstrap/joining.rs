@@ -14,7 +14,7 @@ use sundog_faults::Flow;
 use sundog_net::{
     faults::Faults,
     ip_echo::{self, EchoError, IpEchoResponse, Ports, UnreachablePort},
-    sockets::Sockets,
+    sockets::{Sockets, is_own_address},
 };
 use sundog_runtime::chain::Chain;
 use sundog_types::Hash;
@@ -87,19 +87,26 @@ pub enum JoinError {
 /// # Errors
 /// If the genesis or the shred version differs.
 pub fn check_expected(settings: &Settings, genesis: Hash, ours: u16) -> Result<(), JoinError> {
-    if let Some(expected) = &settings.expected_genesis_hash
-        && *expected != genesis.to_string()
-    {
-        return Err(JoinError::Genesis {
-            ours: genesis,
-            expected: expected.clone(),
-        });
-    }
+    check_genesis(settings, genesis)?;
     match settings.expected_shred_version {
         Some(expected) if expected != ours => Err(JoinError::Expected {
             genesis,
             ours,
             expected,
+        }),
+        _ => Ok(()),
+    }
+}
+
+/// The part of [`check_expected`] that needs no ledger.
+///
+/// # Errors
+/// If the genesis differs.
+pub fn check_genesis(settings: &Settings, genesis: Hash) -> Result<(), JoinError> {
+    match &settings.expected_genesis_hash {
+        Some(expected) if *expected != genesis.to_string() => Err(JoinError::Genesis {
+            ours: genesis,
+            expected: expected.clone(),
         }),
         _ => Ok(()),
     }
@@ -177,10 +184,12 @@ fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Result<(
         ("serve-repair-port", port(sockets.sync.local_addr())),
     ];
     let own = sockets.gossip.local_addr().ok();
-    for entrypoint in settings
-        .entrypoint_addresses()
+    // An entrypoint on this machine says nothing about what reaches it from outside.
+    let can_tell = |address: &SocketAddr| settings.port_check.is_some() || !is_own_address(address.ip());
+    let entrypoints = settings.entrypoint_addresses();
+    for entrypoint in entrypoints
         .iter()
-        .filter(|address| Some(**address) != own)
+        .filter(|address| Some(**address) != own && can_tell(address))
     {
         match ip_echo::unreachable(*entrypoint, &Ports { tcp: &tcp, udp: &udp }) {
             Ok(unreached) if unreached.is_empty() => {

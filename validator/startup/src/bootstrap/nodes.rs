@@ -2,6 +2,7 @@
 
 use super::{archives::ArchiveName, error::FetchError, new_ledger};
 use crate::bootstrap::spy::{Spy, SpyError};
+use serde_json::json;
 use std::{
     io::{self, Read},
     net::SocketAddr,
@@ -10,12 +11,12 @@ use std::{
 };
 use sundog_client::Client;
 use sundog_runtime::{
-    GenesisConfig,
+    GenesisConfig, destaking_blockhash,
     genesis::{GenesisError, MAX_GENESIS_BYTES},
     snapshot::Import,
 };
 use sundog_storage::snapshots::archive;
-use sundog_types::{compact::CompactSort, peer::CLIENT_ID};
+use sundog_types::{Slot, compact::CompactSort, peer::CLIENT_ID};
 
 /// How long others are waited for once one is found.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -126,11 +127,29 @@ impl Nodes {
     pub(super) fn lack_blocks_after(&self, slot: u64) -> bool {
         let first = |node| {
             Client::new(&format!("http://{node}"))
-                .request::<u64>("getFirstAvailableBlock", &serde_json::json!([]))
+                .request::<u64>("getFirstAvailableBlock", &json!([]))
                 .ok()
         };
         let mut answers = self.found.iter().filter_map(first).peekable();
         answers.peek().is_some() && answers.all(|first| first > slot.saturating_add(1))
+    }
+
+    /// The newest of these hard forks whose block removes stake. That block has no shreds, so replay cannot get past it.
+    pub(super) fn last_destake(&self, hard_forks: &[u64]) -> Option<Slot> {
+        let is_destake = |node, slot| -> Option<bool> {
+            let client = Client::new(&format!("http://{node}"));
+            let options = json!({"commitment": "confirmed", "transactionDetails": "none", "rewards": false});
+            let block = client
+                .call("getBlock", &json!([client.numbering().ok()?.rpc_slot(slot), options]))
+                .ok()?;
+            let hash = |field: &str| block[field].as_str()?.parse().ok();
+            Some(hash("blockhash")? == destaking_blockhash(&hash("previousBlockhash")?))
+        };
+
+        let slots = hard_forks.iter().copied().map(Slot::new);
+        slots
+            .filter(|slot| self.found.iter().find_map(|node| is_destake(node, *slot)) == Some(true))
+            .max()
     }
 
     pub(super) fn genesis(&self, expected: Option<&str>) -> Result<GenesisConfig, FetchError> {
@@ -138,7 +157,7 @@ impl Nodes {
         for node in &self.found {
             match self.genesis_of(*node, expected) {
                 Ok(genesis) => return Ok(genesis),
-                Err(error) => why.push(format!("{node}: {error}")),
+                Err(error) => why.push(format!("{}: {error}", named(*node))),
             }
         }
         Err(FetchError::NoGenesis(why.join("; ")))
@@ -230,11 +249,16 @@ impl Nodes {
                 Ok(()) => {
                     return tracing::warn!(%node, slot, "starting from a snapshot; no peer runs Sundog, so it cannot be verified against votes");
                 }
-                Err(error) => tracing::warn!(%node, %error, "this node's snapshot cannot be used"),
+                Err(error) => tracing::warn!(node = %named(node), %error, "this node's snapshot cannot be used"),
             }
         }
         tracing::info!("no node has a usable snapshot; starting from genesis");
     }
+}
+
+/// A node as a message names it, with the proxy that requests to it go through.
+pub(super) fn named(node: SocketAddr) -> String {
+    format!("{node}{}", sundog_client::proxy::route(&format!("http://{node}")))
 }
 
 fn content(response: ureq::http::Response<ureq::Body>) -> Result<impl Read + use<>, Useless> {

@@ -3,6 +3,7 @@
 use crate::config::{Settings, genesis_in};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use sundog_gossip::{CrdsValue, wire::Protocol};
+use sundog_net::sockets::is_own_address;
 
 /// A node's address is on loopback, but its entrypoints are elsewhere.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +24,7 @@ pub struct OnLoopback {
 /// # Errors
 /// If they cannot, and the node needs them to start.
 pub fn check(settings: &Settings) -> Result<(), OnLoopback> {
-    let Some(problem) = on_loopback(settings, is_this_machine) else {
+    let Some(problem) = on_loopback(settings, is_own_address) else {
         return Ok(());
     };
     if settings.genesis.is_none()
@@ -64,13 +65,8 @@ fn on_loopback(settings: &Settings, is_here: impl Fn(IpAddr) -> bool) -> Option<
 /// The likeliest reason why an entrypoint does not respond, if it is on another machine.
 pub(crate) fn bind_hint(entrypoint: SocketAddr) -> Option<String> {
     let ip = entrypoint.ip();
-    (!is_this_machine(ip))
+    (!is_own_address(ip))
         .then(|| format!("a node listens only on loopback unless it is started with --bind-address {ip}"))
-}
-
-/// Only this machine's own addresses can be bound.
-pub(crate) fn is_this_machine(ip: IpAddr) -> bool {
-    ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok()
 }
 
 /// Connecting a UDP socket sends nothing. It only asks the system for a route.

@@ -6,7 +6,7 @@
 //! ```
 
 use crate::{
-    bootstrap::reachability::{advertises_loopback, bind_hint, is_this_machine},
+    bootstrap::reachability::{advertises_loopback, bind_hint},
     config::is_local,
 };
 use solana_keypair::Keypair;
@@ -21,7 +21,7 @@ use sundog_gossip::{
     Contact, CrdsData, DropReason, Effect, Gossip, GossipConfig, HealthWarning, Input, config::ConfigError,
     ping::AddressSpace,
 };
-use sundog_net::ip_echo;
+use sundog_net::{ip_echo, sockets::is_own_address};
 use sundog_node::version;
 use sundog_os::clock::Clock;
 use sundog_runtime::Rules;
@@ -144,9 +144,7 @@ impl Spy {
         if !local {
             config.pull_items_min = PUBLIC_PULL_ITEMS_MIN;
         }
-        let remote = entrypoints
-            .iter()
-            .filter(|entrypoint| !is_this_machine(entrypoint.ip()));
+        let remote = entrypoints.iter().filter(|entrypoint| !is_own_address(entrypoint.ip()));
         let signer = Arc::new(Identity::new(Keypair::new()));
         let identity = signer.identity();
         // A fresh Ed25519 secret is 32 bytes from the system's generator.

@@ -78,6 +78,8 @@ pub(super) struct StateSync<'a> {
     /// An offered root must be on the same chain as one of these, if there are any.
     anchors: Vec<Anchor>,
     pub(super) hard_forks: HardForks,
+    /// Only states after this block are of use, because no peer can send it.
+    pub(super) last_destake: Option<Slot>,
     /// For a node that rejoins: its old root, and the stakes that it knew there.
     old_root: Option<Arc<Bank>>,
     known_stakes: Option<Stakes>,
@@ -109,6 +111,7 @@ impl<'a> StateSync<'a> {
                 .flatten()
                 .map(|slot| (Slot::new(*slot), 1))
                 .collect(),
+            last_destake: None,
             old_root: None,
             known_stakes: None,
             conflict: None,
@@ -166,7 +169,14 @@ impl<'a> StateSync<'a> {
             clients,
             answers,
         };
-        (0..addresses.len()).for_each(|peer| peers.ask(peer, |client| Ok(Answer::Roots(client.slots()?))));
+        let last_destake = self.last_destake;
+        for peer in 0..addresses.len() {
+            peers.ask(peer, move |client| {
+                let mut slots = client.slots()?;
+                slots.retain(|slot| Some(*slot) >= last_destake);
+                Ok(Answer::Roots(slots))
+            });
+        }
         let (mut download, mut effects) = (Download::new(clock.now(), addresses.len()), Vec::new());
         loop {
             let wait = download.poll_timeout().map_or(TELL_EVERY, |due| due.since(clock.now()));

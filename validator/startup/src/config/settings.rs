@@ -246,7 +246,7 @@ settings! {
     /// The required shred version; the node refuses to start on a mismatch.
     expected_shred_version: u16 as "VERSION";
     /// Whether to ask an entrypoint to check this node's ports at startup, and refuse to start if one is unreachable.
-    /// Default: true unless `bind-address` is loopback.
+    /// Default: true unless `bind-address` is loopback or the entrypoint is on this machine.
     port_check: bool as "BOOL";
     /// Whether to save known peers in the ledger directory and contact them if no entrypoint leads to them.
     known_peers: bool as "BOOL" = true;
@@ -302,6 +302,12 @@ settings! {
     /// A YAML file that gives stake to senders on the TPU: `staked_map_id: {ADDRESS: LAMPORTS}`. Under Agave's rules, it
     /// also makes the node relay the transactions of staked senders.
     staked_nodes_overrides: PathBuf as "FILE";
+    /// QUIC TPUs that get the transactions of this node's JSON-RPC clients in place of the leaders, such as a validator
+    /// that lends this node stake. Repeat the flag, or separate with commas. Default: none.
+    #[arg(long = "tpu-peer", visible_alias = "tpu-peers", value_delimiter = ',')]
+    tpu_peers: Vec<String> as "HOST:PORT" = Vec::new();
+    /// Whether those transactions go to the leaders as well as to `tpu-peers`.
+    also_send_to_leaders: bool as "BOOL" = false;
     /// The TPU's capacity under Agave's rules, in streams per millisecond. The quotas shrink as the load nears it, which
     /// takes a value of about 5 on a laptop. Default: 500.
     tpu_max_streams_per_ms: u64 as "COUNT";
@@ -349,6 +355,8 @@ settings! {
     @unnamed
     /// Where to look for snapshot archives, besides the ledger directory.
     archive_directories: Vec<PathBuf> = Vec::new();
+    /// Where the node's own archives appear as well, for Agave's scripts.
+    exported_archives: PathBuf;
     /// A file to create once the node serves clients.
     started_file: PathBuf;
     /// Whether to refuse to start without a tower file if the vote account has voted.

@@ -1,8 +1,12 @@
 //! Turns settings into the rules, limits and stakes of a validator's TPU (protocol/gulfstream.md#agaves-rules).
 
 use super::{Settings, TpuMode};
-use sundog_net::quic::{QuicLimits, TpuCapacity};
-use sundog_node::TpuRules;
+use anyhow::Context as _;
+use sundog_net::{
+    quic::{QuicLimits, TpuCapacity},
+    udp::resolve_all,
+};
+use sundog_node::{TpuPeers, TpuRules};
 use sundog_storage::stake_overrides::{self, StakeOverrides};
 
 /// Agave's default for the forwards port: as many as the TPU has for staked and unstaked senders together.
@@ -15,13 +19,15 @@ pub struct TpuSettings {
     /// For the forwards port, which only Agave's rules have.
     pub forwards_limits: Option<QuicLimits>,
     pub overrides: StakeOverrides,
+    /// Where the transactions from RPC go.
+    pub peers: TpuPeers,
 }
 
 impl TpuSettings {
     /// Applies the defaults, and reads the file of overrides.
     ///
     /// # Errors
-    /// If that file cannot be read, or is malformed.
+    /// If that file cannot be read or is malformed, or a peer's name does not resolve.
     pub fn read(settings: &Settings) -> anyhow::Result<Self> {
         let default = TpuCapacity::DEFAULT;
         let capacity = TpuCapacity {
@@ -54,16 +60,22 @@ impl TpuSettings {
             Some(path) => stake_overrides::read(path)?,
             None => StakeOverrides::new(),
         };
+        let peers = TpuPeers {
+            addresses: resolve_all(&settings.tpu_peers()).context("a TPU peer is wrong")?,
+            also_leaders: settings.also_send_to_leaders(),
+        };
         Ok(match tpu_rules(settings) {
             TpuRules::Open => Self {
                 limits: QuicLimits::TPU,
                 forwards_limits: None,
                 overrides,
+                peers,
             },
             TpuRules::Agave { .. } => Self {
                 limits: QuicLimits::agave_tpu(capacity),
                 forwards_limits: Some(QuicLimits::agave_tpu(forwards_capacity)),
                 overrides,
+                peers,
             },
         })
     }

@@ -8,6 +8,7 @@
 
 pub mod archive;
 mod genesis;
+pub mod own;
 pub mod root;
 
 pub use genesis::{pack_genesis, unpack_genesis};

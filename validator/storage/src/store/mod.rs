@@ -48,8 +48,10 @@ use sundog_types::{
     store::{Batch, Space, Store, StoreError, Tenants, Visit},
 };
 
-/// Bytes of table blocks kept in memory, over all spaces. Most reads are of recent writes, which are in memory anyway.
-const CACHE_BYTES: u64 = 4 << 20;
+/// The least that lsm-tree wants for each shard of its block cache. A smaller shard cannot hold a table's filter.
+const CACHE_SHARD_BYTES: u64 = 1_000_000;
+/// The most shards that it makes, however many cores there are.
+const CACHE_SHARDS_MAX: usize = 256;
 /// Room for the journals on disk: the least that fjall accepts.
 const JOURNAL_BYTES: u64 = 64 << 20;
 /// Files kept open: a ledger of a day has some dozens of tables.
@@ -171,7 +173,7 @@ impl FjallStore {
 
     fn database(path: &Path) -> fjall::Result<Database> {
         Database::builder(path)
-            .cache_size(CACHE_BYTES)
+            .cache_size(cache_bytes())
             .max_journaling_size(JOURNAL_BYTES)
             .max_cached_files(Some(OPEN_FILES))
             .worker_threads(WORKERS)
@@ -546,6 +548,14 @@ impl Store for FjallStore {
 mod damage;
 #[cfg(test)]
 mod segment_tests;
+
+/// Bytes of table blocks kept in memory, over all spaces. Most reads are of recent writes, which are in memory anyway, so
+/// this is the smallest cache that works: it has four shards for each core, rounded up to a power of two.
+fn cache_bytes() -> u64 {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let shards = (4 * cores).next_power_of_two().min(CACHE_SHARDS_MAX);
+    shards as u64 * CACHE_SHARD_BYTES
+}
 
 #[cfg(test)]
 mod tests {

@@ -3,6 +3,7 @@
 //! A running node keeps its ledger directory locked and is asked over HTTP; that of a stopped node is read directly.
 
 mod contents;
+mod destake;
 mod diff;
 mod picture;
 mod recovery;
@@ -60,6 +61,8 @@ enum Verb {
     Diff(diff::DiffArgs),
     /// Move a damaged ledger aside, so that the node fetches everything from its peers again.
     Renew(renew::RenewArgs),
+    /// Prepare a stopped node for a cluster restart without stake that is gone for good.
+    Destake(destake::DestakeArgs),
 }
 
 /// Arguments of `sundog ledger shreds`.
@@ -92,6 +95,7 @@ pub(crate) fn run(args: &LedgerArgs) -> anyhow::Result<()> {
         Verb::Repair(args) => return verify::repair(args),
         Verb::Diff(args) => return diff::run(args),
         Verb::Renew(args) => return renew::run(args),
+        Verb::Destake(args) => return destake::run(args),
     };
     let mut shreds = match &args.member.ledger {
         Some(path) => from_directory(path, args.slot)?,

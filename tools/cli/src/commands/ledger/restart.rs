@@ -8,7 +8,7 @@ use std::{
 use sundog_faults::hard_fork::StoppedNode;
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_localnet::Ledgers;
-use sundog_node::prepare_rollback;
+use sundog_node::{Gone, prepare_rollback};
 use sundog_reports::queries::Numbering;
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_storage::{store::FjallStore, tower_file::TowerFile};
@@ -44,6 +44,11 @@ impl Ledgers for NodeLedgers {
 
     fn numbering(&self, ledger: &Path) -> anyhow::Result<Numbering> {
         Ok(SlotReader::of_store(&open(ledger)?)?.numbering)
+    }
+
+    fn destake(&self, ledger: &Path, slot: Slot, kept: &[Pubkey]) -> anyhow::Result<(Slot, usize)> {
+        let destaked = sundog_node::destake(Scheme::Bls, &open(ledger)?, slot, Gone::AllBut(kept))?;
+        Ok((destaked.slot, destaked.vote_accounts.len()))
     }
 
     fn recover(&self, ledgers: &[PathBuf], nodes: &[(Pubkey, u64)], forks: &HardForks) -> anyhow::Result<Vec<String>> {

@@ -230,8 +230,10 @@ impl Expected {
         let entries = ledger.entries(self.slot)?;
         sundog_poh::verify_entries(previous_blockhash, &entries, u64::MAX)
             .context("its Proof of History is invalid")?;
+        // No leader has made the block that removes stake, so it has no shreds.
+        let is_computed = entries.is_empty() && blockhash == sundog_runtime::destaking_blockhash(&previous_blockhash);
         ensure!(
-            entries.last().is_some_and(|last| last.hash == blockhash),
+            is_computed || entries.last().is_some_and(|last| last.hash == blockhash),
             "its entries do not end in its blockhash"
         );
         let recorded: Vec<_> = entries.into_iter().flat_map(|entry| entry.transactions).collect();

@@ -47,8 +47,10 @@ pub(crate) fn record(layout: &Layout, args: &RecordArgs) -> anyhow::Result<()> {
     if !existed {
         std::fs::remove_file(&file).with_context(|| unwritable(&file))?;
     }
-    write_replay(
-        &named,
-        &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None, &[])?,
-    )
+
+    let recording = gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None, &[])?;
+    if args.file.is_none() {
+        check_replay_file(&named)?;
+    }
+    write_replay(&named, &recording)
 }

@@ -4,6 +4,7 @@ use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
 use sundog_client::Client;
 use sundog_console::{Layout, cluster::Cluster, control};
+use sundog_faults::hard_fork::HardForkOrder;
 use sundog_localnet::directory::gateway;
 use sundog_rpc::Commitment;
 use sundog_terminal::{invocation::Invocation, progress, say};
@@ -15,8 +16,8 @@ const ROOT_WAIT: Duration = Duration::from_secs(180);
 const ASK_EVERY: Duration = Duration::from_millis(200);
 
 /// Asks the running localnet to restart, and waits until it roots blocks again.
-pub(crate) fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::Result<()> {
-    let restart = progress::during("restarting the cluster", || control::hard_fork(layout, slot))?;
+pub(crate) fn ask(layout: &Layout, called: &Invocation, order: HardForkOrder) -> anyhow::Result<()> {
+    let restart = progress::during("restarting the cluster", || control::hard_fork(layout, order))?;
     say(called.reworded(&restart.summary));
     if let Some(obstacle) = restart.obstacle() {
         bail!(obstacle);

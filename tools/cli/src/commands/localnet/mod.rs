@@ -287,9 +287,9 @@ impl Verb {
                 Ok(())
             }
             Self::Order(NodeOrder::Order(Order {
-                verb: sundog_faults::FaultCommand::HardFork(slot),
+                verb: sundog_faults::FaultCommand::HardFork(order),
                 ..
-            })) => hard_fork::ask(layout, called, *slot),
+            })) => hard_fork::ask(layout, called, *order),
             Self::Order(NodeOrder::Order(order)) => {
                 if let Some(warning) = diagnosis::warning(layout, &order.verb) {
                     tell(called.reworded(&warning));

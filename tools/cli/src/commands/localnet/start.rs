@@ -38,13 +38,13 @@ pub(crate) fn run(args: &StartArgs, environment: &Environment, seconds: u64) -> 
     }?;
     terminal.waits_for("starting the validators");
 
-    if args.reset {
+    if args.starts_over() {
         predecessor::await_end(args, &interrupt);
     } else {
         predecessor::await_if_ending(args, &interrupt);
     }
     let runs = control::answers(layout);
-    if runs && (args.reset || control::is_console(layout)) {
+    if runs && (args.starts_over() || control::is_console(layout)) {
         bail!(claim::taken(layout));
     }
     if runs {
@@ -61,7 +61,10 @@ pub(crate) fn run(args: &StartArgs, environment: &Environment, seconds: u64) -> 
     let mut background = if runs {
         None
     } else {
-        Some(Background::start(layout, !args.reset && directory::continues(layout))?)
+        Some(Background::start(
+            layout,
+            !args.starts_over() && directory::continues(layout),
+        )?)
     };
     let ready = until_ready(background.as_mut(), layout, &terminal, || interrupt.is_asked(), seconds);
     match (ready, background) {

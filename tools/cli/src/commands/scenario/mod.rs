@@ -3,6 +3,7 @@
 mod cluster;
 mod compare;
 mod library;
+mod report_files;
 mod run;
 mod story;
 

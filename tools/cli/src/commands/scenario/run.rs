@@ -4,6 +4,7 @@ use super::{
     cluster::RunningCluster,
     compare,
     library::{Found, find, resolve_settings},
+    report_files::ReportFiles,
     story,
 };
 use crate::{commands::sim::page, query::member};
@@ -19,11 +20,8 @@ use sundog_console::{
     recording::{check_replay_file, write_replay},
 };
 use sundog_localnet::{LocalStage, OwnLocalnet, Supplies, directory::setups::binary_path};
-use sundog_scenario::{
-    Broken, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Period, Protocol, RECOVERS, Report, Scenario, Verdict, junit,
-};
+use sundog_scenario::{Broken, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Period, Protocol, RECOVERS, Report, Scenario, Verdict};
 use sundog_sim::{SimStage, votes, votor};
-use sundog_storage::files;
 use sundog_terminal::{invocation::meant, say, say_json, tell};
 use sundog_types::ConsensusKind;
 
@@ -111,11 +109,8 @@ pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
     let mut found = args.find()?;
     let cluster = args.fit_to_cluster(&mut found)?;
     let dir = args.report.as_deref().map(meant);
-    if let Some(dir) = &dir {
-        files::make_directory(dir)?;
-        let reports = ["report.json", "junit.xml", "compare.json"].map(|name| dir.join(name));
-        files::check_replaceable(&reports, r#""on": ""#)?;
-    }
+    let report_files = dir.as_deref().map(|dir| ReportFiles::open(dir, args.compare));
+    let report_files = report_files.transpose()?;
     let interrupt = if args.on() == On::Sim {
         Interrupt::default()
     } else {
@@ -160,12 +155,8 @@ pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
     let played: Vec<_> = pool.install(|| runs.collect::<anyhow::Result<_>>())?;
     let reports: Vec<Report> = played.into_iter().flatten().collect();
     let compared = args.compare.then(|| compare::rows(&found, &reports));
-    if let Some(dir) = dir {
-        files::write_json(&dir.join("report.json"), &reports)?;
-        files::write_whole(&dir.join("junit.xml"), junit(&reports).as_bytes())?;
-        compared
-            .iter()
-            .try_for_each(|rows| files::write_json(&dir.join("compare.json"), rows))?;
+    if let Some(files) = report_files {
+        files.write(&reports, compared.as_deref())?;
     }
     match &compared {
         Some(rows) if args.json => say_json(rows),
@@ -390,6 +381,8 @@ impl Player<'_> {
             report = sundog_scenario::play(scenario, &mut stage, &tell, period);
             report.on = if self.cluster.is_some() { "cluster" } else { "localnet" };
             ensure!(!self.interrupt.is_asked(), "{name} was interrupted");
+            // The user's command may have written a file of that name meanwhile.
+            html.as_deref().map(check_replay_file).transpose()?;
             // A localnet that has ended has no page, and the report says why.
             html.and_then(|html| {
                 Some(write_replay(

@@ -91,9 +91,9 @@ pub(crate) fn run(args: &GossipArgs) -> anyhow::Result<()> {
     };
     let rows = args.output.make(&measurement, &args.plans())?;
     if let Some(path) = &args.output.write {
-        let picture = path.with_extension("svg");
-        sundog_storage::files::check_replaceable(std::slice::from_ref(&picture), "<title>Share of nodes")?;
-        sundog_storage::files::write_whole(&picture, gossip::plot(&rows).as_bytes())?;
+        let is_own = |head: &str| head.contains("<title>Share of nodes");
+        let picture = sundog_storage::files::ChosenFile::new(path.with_extension("svg"), is_own);
+        picture.write(gossip::plot(&rows).as_bytes())?;
     }
     Ok(())
 }

@@ -86,7 +86,7 @@ fn localnet_args(flags: &[String]) -> anyhow::Result<LocalnetArgs> {
 /// Runs `sundog surfpool`.
 pub(crate) fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let root = workspace::root();
-    let flags = match &args.verb {
+    let localnet = match &args.verb {
         Verb::Start(start) if stand_in::is_active() => {
             let mut line = start.translate(&root, &workspace::localnet_dir(&root))?;
             line.notices.iter().for_each(tell);
@@ -99,19 +99,20 @@ pub(crate) fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<
         Verb::Start(start) => {
             let directory = directory(&root, start.port);
             let line = start.translate(&root, &directory)?;
-            database::select(&directory, start.database.directory()?.as_deref())?;
+            let kept = start.database.directory()?;
+            database::select(&directory, kept.as_deref())?;
             if !start.is_waiting() {
                 let called = Invocation::of_this_process().in_directory(Some(&directory));
                 line.notices.iter().for_each(|notice| tell(called.reworded(notice)));
             }
-            line.flags
+            let mut localnet = localnet_args(&line.flags)?;
+            localnet.options.discards_chain = kept.is_none();
+            localnet
         }
         Verb::Stop { port } => {
-            vec![
-                format!("--dir={}", directory(&root, port.unwrap_or(0)).display()),
-                "stop".to_owned(),
-            ]
+            let directory = directory(&root, port.unwrap_or(0));
+            localnet_args(&[format!("--dir={}", directory.display()), "stop".to_owned()])?
         }
     };
-    localnet::run(&localnet_args(&flags)?, ledgers)
+    localnet::run(&localnet, ledgers)
 }

@@ -155,12 +155,10 @@ impl Start {
     pub(crate) fn translate(&self, root: &Path, directory: &Path) -> anyhow::Result<Translation> {
         let mut line = Translation::default();
         let kept = self.database.directory()?;
-        match &kept {
-            Some(kept) => line.notices.push(format!(
-                "the chain is kept in {}; delete that to start over",
-                kept.display()
-            )),
-            None => line.flags.push("--reset".to_owned()),
+        if let Some(kept) = &kept {
+            let place = kept.display();
+            line.notices
+                .push(format!("the chain is kept in {place}; delete that to start over"));
         }
         line.flags
             .extend(["--cheatcodes", "--instant", "--confirm-sends", "--faults"].map(str::to_owned));
@@ -182,8 +180,12 @@ impl Start {
         if (self.watch || may_resume) && !self.no_deploy {
             let directory = self.artifacts_path.as_ref().map(|path| format!("={}", path.display()));
             line.flags.push(format!("--watch{}", directory.unwrap_or_default()));
-        } else if self.artifacts_path.is_some() && workspace.is_none() {
-            without_effect.push("--artifacts-path (there is no Anchor.toml)".to_owned());
+        } else {
+            // Surfpool has no --forget, so leaving out --watch must turn it off.
+            line.flags.extend(kept.is_some().then(|| "--forget=watch".to_owned()));
+            if self.artifacts_path.is_some() && workspace.is_none() {
+                without_effect.push("--artifacts-path (there is no Anchor.toml)".to_owned());
+            }
         }
         self.add_workspace(workspace.as_ref(), &mut line)?;
         if !without_effect.is_empty() {

@@ -40,7 +40,7 @@ fn translated(root: &Path, line: &str) -> Result<(String, String), String> {
     let flags = line
         .flags
         .join(" ")
-        .replace("--reset --cheatcodes --instant --confirm-sends --faults --dir=net ", "");
+        .replace("--cheatcodes --instant --confirm-sends --faults --dir=net ", "");
     let flags = flags
         .replace(" --slots-per-epoch=432000", "")
         .replace(" --pace-confirmations", "");

@@ -3,7 +3,9 @@
 pub(crate) mod agave;
 mod exit;
 mod flags;
+mod init;
 mod log;
+mod node_names;
 mod ready;
 mod restart_window;
 
@@ -25,7 +27,7 @@ use sundog_console::Layout;
 use sundog_net::sockets::PortTaken;
 use sundog_os::{kernel::process, signals::ReopenSignal};
 use sundog_shell::{
-    logging,
+    log_names, logging,
     recording::Build,
     run::validator::{self, Ending, Options, Supervision, WhenStranded},
 };
@@ -73,6 +75,9 @@ pub(crate) struct ValidatorArgs {
     /// Answer no app while this file exists.
     #[arg(long, hide = true, env = sundog_localnet::STARTING_VARIABLE, value_name = "FILE")]
     starting_file: Option<PathBuf>,
+    /// Name the leaders in the log as this file of a localnet does.
+    #[arg(long, hide = true, env = sundog_localnet::CLUSTER_VARIABLE, value_name = "FILE")]
+    cluster_file: Option<PathBuf>,
     /// Serve gRPC on this address instead of JSON-RPC's.
     #[arg(long, hide = true, value_name = "IP")]
     grpc_bind_address: Option<IpAddr>,
@@ -91,10 +96,26 @@ pub(crate) struct ValidatorArgs {
     /// A flag that only Agave has, as it was set aside under the name `agave-validator`.
     #[arg(long, hide = true, value_name = "NAME[=VALUE]")]
     agave_flag: Vec<String>,
+    /// A command that only Agave has, as it was set aside.
+    #[arg(long, hide = true, value_name = "NAME")]
+    agave_command: Option<String>,
     #[command(flatten)]
     flags: SettingFlags,
     #[command(subcommand)]
-    command: Option<Control>,
+    command: Option<Verb>,
+}
+
+#[derive(Subcommand)]
+enum Verb {
+    /// Prepare the ledger directory for a first start, and exit.
+    ///
+    /// It takes the settings of a start, which come before it. It fetches the genesis, and a recent state if the settings
+    /// allow one.
+    #[command(after_help = "Examples:
+  sundog validator --identity id.json --ledger ledger --entrypoint HOST:8000 init")]
+    Init,
+    #[command(flatten)]
+    Control(Control),
 }
 
 #[derive(Subcommand)]
@@ -211,8 +232,15 @@ fn rpc_service(ledger: &Path) -> anyhow::Result<RpcService> {
 /// # Errors
 /// If the settings, the ledger, the genesis or a port cannot be used.
 pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
+    if let Some(name) = &args.agave_command {
+        return Err(agave::missing_command(name));
+    }
+    let (control, only_prepares) = match args.command {
+        Some(Verb::Control(control)) => (Some(control), false),
+        verb => (None, verb.is_some()),
+    };
     ensure!(
-        args.command.is_none() || args.flags.given.iter().all(|id| id == "ledger" || id == "config"),
+        control.is_none() || args.flags.given.iter().all(|id| id == "ledger" || id == "config"),
         "only --ledger and --config can come before a command such as set-identity; its own options follow it"
     );
     let file = args
@@ -222,7 +250,7 @@ pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
         .transpose()?
         .unwrap_or_default();
     let given = args.flags.settings.over(file);
-    if let Some(command) = args.command {
+    if let Some(command) = control {
         if !args.agave_flag.is_empty() {
             agave::warn("Agave's flags before a command have no effect; they only apply when the validator starts");
         }
@@ -270,6 +298,13 @@ pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
     // The log is redirected only here, so that errors in the settings are printed where the command was given.
     if let Some(warning) = args.log.map_or(log, Destination::File).open(&settings, log_mib)? {
         agave::warn(&warning);
+    }
+
+    if only_prepares {
+        return init::run(&settings);
+    }
+    if let Some(file) = args.cluster_file {
+        log_names::set_lookup(node_names::lookup(file));
     }
 
     let supervision = Supervision {

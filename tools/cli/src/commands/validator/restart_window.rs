@@ -67,12 +67,12 @@ impl RestartWindowArgs {
 
         let spinner = Spinner::start("waiting for a restart window");
         spinner.say(format_args!("waiting until {identity} is idle for {idle_slots} slots"));
-        let is_local = identity == running;
+        let awaits_snapshot = identity == running && !service.has_no_snapshots;
         let mut watch = Watch {
             args: self,
             client,
             identity,
-            is_local,
+            awaits_snapshot,
             idle_slots,
             epoch: None,
             leader_slots: Vec::new(),
@@ -95,8 +95,8 @@ struct Watch {
     args: RestartWindowArgs,
     client: Client,
     identity: String,
-    /// Whether the identity is the polled node's, so that its snapshots matter.
-    is_local: bool,
+    /// Whether the identity is the polled node's, and that node takes snapshots.
+    awaits_snapshot: bool,
     idle_slots: u64,
     epoch: Option<u64>,
     /// The identity's slots in that epoch, as ascending indexes.
@@ -120,7 +120,7 @@ impl Watch {
             Err(error) if error.code() == Some(NO_SNAPSHOT) => Value::Null,
             result => result?,
         };
-        if self.is_local && *self.old_snapshot.get_or_insert_with(|| snapshot.clone()) == snapshot {
+        if self.awaits_snapshot && *self.old_snapshot.get_or_insert_with(|| snapshot.clone()) == snapshot {
             return Ok(Some(
                 "there is no new snapshot yet; --skip-new-snapshot-check does without one".to_owned(),
             ));

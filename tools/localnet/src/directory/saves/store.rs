@@ -74,7 +74,7 @@ impl<'a> Store<'a> {
     }
 
     /// The names of all saves and drafts.
-    fn names(self) -> BTreeSet<String> {
+    pub(crate) fn names(self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for entry in fs::read_dir(self.layout.saves()).into_iter().flatten().flatten() {
             let Ok(name) = entry.file_name().into_string() else {

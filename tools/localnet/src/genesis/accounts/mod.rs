@@ -11,9 +11,9 @@ mod remote;
 mod wallet;
 
 pub(crate) use brought::Brought;
-pub(crate) use fork::CACHE_ONLY;
 pub use fork::Fork;
 pub(crate) use fork::GateDoubt;
+pub(crate) use fork::{CACHE_ONLY, Origin};
 pub(crate) use fork::{ForkArgs, SourceFacts};
 pub use remote::{Console, Progress};
 pub use wallet::wallet;
@@ -204,6 +204,12 @@ impl AccountArgs {
             );
         }
         Ok(builds)
+    }
+
+    /// Adds the programs of other flags.
+    pub(crate) fn add_programs(&mut self, other: Self) {
+        self.programs.extend(other.programs);
+        self.upgradeable.extend(other.upgradeable);
     }
 
     /// The same flags without the programs.

@@ -339,7 +339,7 @@ impl<'a> Remote<'a> {
             None if status.is_success() => " without a JSON-RPC result".to_owned(),
             None => String::new(),
         };
-        let message = format!("{} returned HTTP {status}{detail}{remedy}", self.endpoint);
+        let message = format!("{} returned HTTP {status}{detail}{remedy}", self.server());
         Failure {
             message,
             recovery,
@@ -363,7 +363,7 @@ impl<'a> Remote<'a> {
             _ if self.agent.config().proxy().is_some() => (Recovery::Nothing, CHECK_PROXY),
             _ => (Recovery::Nothing, "; check --url and the network"),
         };
-        let message = format!("the request to {} failed ({cause}){remedy}", self.endpoint);
+        let message = format!("the request to {} failed ({cause}){remedy}", self.server());
         Failure {
             message,
             recovery,
@@ -371,6 +371,14 @@ impl<'a> Remote<'a> {
             code: None,
             reason: String::new(),
         }
+    }
+
+    fn server(&self) -> String {
+        format!(
+            "{}{}",
+            self.endpoint,
+            sundog_client::proxy::route(&self.endpoint.target())
+        )
     }
 
     /// Makes foreign text safe to print.

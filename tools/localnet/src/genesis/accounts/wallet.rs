@@ -1,12 +1,11 @@
 //! Finds the wallet that Solana's tools use.
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use solana_address::Address;
 use solana_signer::Signer as _;
 use std::path::{Path, PathBuf};
-use sundog_storage::files::{read_keypair, read_text};
+use sundog_storage::{files::read_keypair, yaml};
 use sundog_terminal::{invocation::meant, tell};
-use yaml_rust2::YamlLoader;
 
 /// Where Solana's tools keep their settings, in the home directory.
 const SETTINGS: &str = ".config/solana/cli/config.yml";
@@ -36,15 +35,8 @@ pub fn wallet(home: Option<&Path>, settings: Option<&Path>) -> anyhow::Result<Op
 
 /// The wallet that a settings file names.
 fn wallet_in(settings: &Path) -> anyhow::Result<Option<PathBuf>> {
-    // The parser's own message may quote the file, whose URLs can contain API keys.
-    let documents = YamlLoader::load_from_str(&read_text(settings)?.text).map_err(|error| {
-        anyhow!(
-            "{} is not valid YAML; check line {}",
-            settings.display(),
-            error.marker().line()
-        )
-    })?;
-    let path = documents.first().and_then(|document| document[WALLET_KEY].as_str());
+    let document = yaml::read(settings)?;
+    let path = document[WALLET_KEY].as_str();
     Ok(path.filter(|path| !path.is_empty()).map(|path| meant(Path::new(path))))
 }
 

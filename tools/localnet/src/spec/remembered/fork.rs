@@ -8,7 +8,7 @@ use crate::{
         conceal::is_users_variable,
         line::{absolute, fingerprint},
     },
-    genesis::accounts::CACHE_ONLY,
+    genesis::accounts::{CACHE_ONLY, Origin},
 };
 use serde::{Deserialize, Serialize};
 use url::{Position, Url};
@@ -26,25 +26,13 @@ pub(crate) struct RememberedFork {
 }
 
 impl RememberedFork {
-    /// Applies the command line to what an earlier start has `kept`.
-    pub(crate) fn of(args: &StartArgs, kept: Option<Self>) -> Option<Self> {
-        let mut kept = kept.filter(|_| args.keeps(Flag::Fork));
-        if let Some(kept) = kept.as_mut().filter(|_| !args.keeps(Flag::ForkCache)) {
-            kept.cache = None;
-        }
-        let Some(given) = args.fork.fork.as_deref() else {
-            return kept;
-        };
-
-        let fingerprint = fingerprint(Flag::Fork, &[given]);
-        let kept_cache = kept
-            .filter(|kept| kept.fingerprint == fingerprint)
-            .and_then(|kept| kept.cache);
-        let cache = args.fork.fork_cache.as_deref().map(absolute).or(kept_cache);
+    /// The fork of a start whose flags are complete.
+    pub(crate) fn of(args: &StartArgs) -> Option<Self> {
+        let given = args.fork.fork.as_deref()?;
         Some(Self {
             source: shareable(given),
-            fingerprint,
-            cache,
+            fingerprint: fingerprint(Flag::Fork, &[given]),
+            cache: args.fork.fork_cache.as_deref().map(absolute),
         })
     }
 
@@ -63,11 +51,10 @@ impl RememberedFork {
 
 /// A form of the flag's value that anyone may read, if there is one.
 fn shareable(given: &str) -> Option<String> {
-    if given.trim() == CACHE_ONLY {
-        return Some(CACHE_ONLY.to_owned());
-    }
-
-    let url = resolved(given).ok()?;
+    let url = match Origin::of(given).ok()? {
+        Origin::Cache => return Some(CACHE_ONLY.to_owned()),
+        Origin::Cluster(url) => url,
+    };
     for name in PUBLIC_CLUSTERS {
         if resolved(name).is_ok_and(|public| public == url) {
             return Some(name.to_owned());

@@ -1,10 +1,10 @@
-use super::{run_settings::RunSettings, *};
+use super::{resume::Resumed, *};
 use crate::{
     directory,
     flags::environment::Environment,
     genesis::plan::{Plan, tests::parsed},
 };
-use std::{fs, path::Path};
+use std::fs;
 use sundog_console::Layout;
 
 /// A localnet's directory with nothing but its plan.
@@ -21,21 +21,26 @@ impl Directory {
         Layout::new(self.0.path())
     }
 
-    fn start(&self, line: &str) -> RunSettings {
-        let run = RunSettings::read(&args(line), &self.layout()).expect(line);
-        let kept = directory::kept_plan(&self.layout()).filter(|_| !args(line).reset);
+    /// Returns the start's flags with the kept ones.
+    fn complete(&self, line: &str) -> anyhow::Result<(StartArgs, Resumed)> {
+        let mut args = args(line);
+        args.dir = Some(self.0.path().into());
+        let resumed = resume::complete(&mut args)?;
+
+        let kept = directory::kept_plan(&self.layout()).filter(|_| !args.reset);
         self.store(&Plan {
             untried: false,
-            ..Plan::of(&args(line), kept.as_ref()).expect(line)
+            ..Plan::of(&args, kept.as_ref()).expect(line)
         });
-        run
+        Ok((args, resumed))
+    }
+
+    fn start(&self, line: &str) -> StartArgs {
+        self.complete(line).expect(line).0
     }
 
     fn refusal(&self, line: &str) -> String {
-        RunSettings::read(&args(line), &self.layout())
-            .err()
-            .expect("the start is refused")
-            .to_string()
+        self.complete(line).err().expect("the start is refused").to_string()
     }
 
     fn store(&self, plan: &Plan) {
@@ -43,7 +48,7 @@ impl Directory {
     }
 
     fn notices(&self, line: &str) -> String {
-        self.start(line).notices(false).join("\n")
+        self.complete(line).expect(line).1.notices(false).join("\n")
     }
 }
 
@@ -51,7 +56,9 @@ fn args(line: &str) -> StartArgs {
     parsed(&Vec::from_iter(line.split_whitespace())).expect(line)
 }
 
-const KEPT: [&str; 5] = [
+const KEPT: [&str; 7] = [
+    "--tpu-rules agave",
+    "--shared-machine false",
     "--fork http://127.0.0.1:9",
     "--conditions outage",
     "--faults",
@@ -99,7 +106,7 @@ fn a_new_value_replaces_only_its_own_flag() {
         let run = directory.start(line);
         assert_eq!((run.conditions.as_deref(), run.faults), (Some("calm"), true));
         assert_eq!(run.fork.fork.as_deref(), Some("http://127.0.0.1:9"));
-        assert!(run.notices(true).is_empty());
+        assert!(directory.complete(line).unwrap().1.notices(true).is_empty());
     }
 }
 
@@ -155,24 +162,18 @@ fn a_source_without_a_key_is_stored() {
 }
 
 #[test]
-fn files_are_kept_while_they_exist_and_a_cache_only_for_its_source() {
-    assert!(Path::new(&profile_name("flaky.toml")).is_absolute());
+fn files_are_kept_and_a_resume_without_one_is_refused() {
     let file = tempfile::NamedTempFile::new().expect("a file");
     let line = format!(
         "--fork 127.0.0.1:9 --fork-cache {0} --conditions {0}",
         file.path().display()
     );
     let directory = Directory::started_with(&line);
-    for line in ["", "--fork http://127.0.0.1:9"] {
+    for line in ["", "--fork http://127.0.0.1:10"] {
         let run = directory.start(line);
         assert_eq!(run.fork.fork_cache.as_deref(), Some(file.path()));
         assert_eq!(run.conditions.as_deref(), file.path().to_str());
     }
-    assert!(
-        Directory::started_with(&line)
-            .notices("--fork 127.0.0.1:10")
-            .contains("without --fork-cache:")
-    );
     assert!(
         !Directory::started_with(&line)
             .notices("--forget fork-cache")
@@ -180,10 +181,11 @@ fn files_are_kept_while_they_exist_and_a_cache_only_for_its_source() {
     );
 
     drop(file);
-    let said = directory.notices("");
-    assert!(
-        said.contains("without --fork-cache:") && said.contains("without --conditions:"),
-        "{said}"
+    assert!(directory.refusal("").contains("--forget fork-cache"));
+    assert!(directory.refusal("--forget fork-cache").contains("--forget conditions"));
+    assert_eq!(
+        directory.start("--forget fork-cache --forget conditions").conditions,
+        None
     );
 }
 
@@ -197,4 +199,29 @@ fn a_fork_of_an_earlier_release_is_recognized_by_its_cache() {
         ..directory::kept_plan(&directory.layout()).expect("a plan")
     });
     assert!(directory.refusal("").contains("pass --fork again"));
+}
+
+#[test]
+fn the_flags_that_an_earlier_release_stored_are_kept() {
+    let stored = serde_json::json!({
+        "conditions": "outage",
+        "faults": true,
+        "last_run": {"--tpu-rules": "agave", "--shred-receiver-address": "127.0.0.1:7 127.0.0.1:8", "--rpc-port": "9000"},
+    });
+    let directory = Directory::started_with("");
+    directory.store(&Plan {
+        remembered: Some(serde_json::from_value(stored).unwrap()),
+        ..directory::kept_plan(&directory.layout()).unwrap()
+    });
+
+    let said = directory.notices("");
+    for part in [
+        "without --rpc-port 9000",
+        "--conditions outage",
+        "--faults",
+        "--tpu-rules agave",
+        "127.0.0.1:7,127.0.0.1:8",
+    ] {
+        assert!(said.contains(part), "{part}: {said}");
+    }
 }

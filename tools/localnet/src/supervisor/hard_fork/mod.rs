@@ -1,5 +1,6 @@
 //! `sundog localnet restart --hard-fork`: does for a localnet what the operators of a stopped cluster do together.
 
+mod destake;
 mod losses;
 
 use super::{launcher::Boot, ledgers::Ledgers, localnet::Localnet, registry::Registry};
@@ -8,7 +9,7 @@ use losses::Losses;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_client::Client;
 use sundog_console::control::Restart;
-use sundog_faults::hard_fork::{HardFork, start_command};
+use sundog_faults::hard_fork::{HardFork, HardForkOrder, start_command};
 use sundog_reports::queries::Numbering;
 use sundog_rpc::Commitment;
 use sundog_storage::files;
@@ -30,7 +31,7 @@ fn report(rpc: &str) -> Option<(Slot, Numbering)> {
 ///
 /// # Errors
 /// If no slot is suitable, or a node does not start; then the nodes can be started again as they were.
-pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Option<u64>) -> anyhow::Result<Restart> {
+pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, order: HardForkOrder) -> anyhow::Result<Restart> {
     let registry = &localnet.registry;
     registry.needs_own_nodes("it cannot roll back to the restart slot")?;
     let mut running = BTreeMap::new();
@@ -41,7 +42,7 @@ pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Opti
     let registry = &mut localnet.registry;
     localnet.processes.stop_all(registry);
 
-    let prepared = prepare(registry, ledgers, &running, slot);
+    let prepared = prepare(registry, ledgers, &running, order);
     let running = Vec::from_iter(running.into_keys());
     let (fork, hash, mut message) = match prepared {
         Ok(prepared) => prepared,
@@ -73,7 +74,7 @@ fn prepare(
     registry: &mut Registry,
     ledgers: &dyn Ledgers,
     running: &BTreeMap<usize, Option<(Slot, Numbering)>>,
-    requested: Option<u64>,
+    order: HardForkOrder,
 ) -> anyhow::Result<(HardFork, Hash, String)> {
     let ledger = |node| registry.layout.of_node(node, "ledger");
     let mut members = Vec::new();
@@ -106,15 +107,20 @@ fn prepare(
         (None, Some((_, number))) => ledgers.numbering(&ledger(number))?,
         (None, None) => Numbering::default(),
     };
-    let fork = HardFork::plan_numbered(&nodes, registry.plan.features.consensus(), requested, &|slot| {
+    let mut fork = HardFork::plan_numbered(&nodes, registry.plan.features.consensus(), order, &|slot| {
         numbering.rpc_slot(slot)
     })?;
+    let mut outcome = Losses::read(&registry.layout, &fork.lost, &numbering)?.to_string();
+    if order.destakes {
+        let identities = Vec::from_iter(members.iter().map(|(identity, _)| *identity));
+        outcome += &destake::apply(&registry.layout, ledgers, &nodes, &identities, &mut fork)?;
+    }
+
     let slot = Slot::new(fork.slot);
     let mut forks = HardForks::new(&Vec::from_iter(registry.plan.hard_forks.iter().copied().map(Slot::new)));
     forks.add(slot);
     let hash = ledgers.bank_hash(&ledger(fork.holders[0]), &forks, slot)?;
     let version = forks.shred_version(&files::read_genesis(&registry.layout.genesis())?.hash());
-    let losses = Losses::read(&registry.layout, &fork.lost, &numbering)?;
     for (number, node) in nodes.iter().enumerate() {
         if node.root.is_some() && !fork.holders.contains(&number) {
             ledgers.discard_unrooted(&ledger(number))?;
@@ -123,11 +129,12 @@ fn prepare(
 
     let mut plan = registry.plan.clone();
     plan.hard_forks.push(fork.slot);
+    plan.destakes.extend(order.destakes.then_some(fork.slot));
     registry.write_plan(plan)?;
     let slot = numbering.rpc_slot(slot);
     Ok((
         fork,
         hash,
-        format!("restarted at slot {slot}: bank hash {hash}, shred version {version}\n{losses}"),
+        format!("restarted at slot {slot}: bank hash {hash}, shred version {version}\n{outcome}"),
     ))
 }

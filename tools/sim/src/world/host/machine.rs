@@ -78,6 +78,7 @@ impl Host {
             },
             leads_without_vote: self.leads_without_vote,
             tpu_rules: self.tpu_rules,
+            tpu_peers: sundog_gulfstream::TpuPeers::default(),
             mirrors: Default::default(),
             seed,
         }

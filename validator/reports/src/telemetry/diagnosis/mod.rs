@@ -44,6 +44,9 @@ pub struct Diagnosis {
     pub causes: Vec<Finding>,
     /// Commands to run in this order. Empty if the cluster may recover by itself, or is no localnet.
     pub fix: Vec<String>,
+    /// The command that ends a halt if the offline stake never comes back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fix_if_gone: Option<String>,
     /// The nodes that those commands restart one by one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     restarted_nodes: Vec<usize>,
@@ -98,11 +101,15 @@ impl Diagnosis {
     #[must_use]
     pub fn advice(&self) -> Option<String> {
         let commands: Vec<String> = self.fix.iter().map(|command| format!("`{command}`")).collect();
-        match (commands.is_empty(), self.state) {
-            (false, _) => Some(format!("fix: {}", commands.join(", then "))),
-            (true, Condition::Halted) => Some("it may still recover by itself".to_owned()),
-            (true, _) => None,
-        }
+        let advice = match (commands.is_empty(), self.state) {
+            (false, _) => format!("fix: {}", commands.join(", then ")),
+            (true, Condition::Halted) => "it may still recover by itself".to_owned(),
+            (true, _) => return None,
+        };
+        Some(match &self.fix_if_gone {
+            Some(command) => format!("{advice}; if that stake is gone for good: `{command}`"),
+            None => advice,
+        })
     }
 }
 
@@ -147,6 +154,7 @@ impl Glance {
             since_slot: None,
             causes,
             fix: Vec::new(),
+            fix_if_gone: None,
             restarted_nodes: Vec::new(),
             starting: false,
             protocol: self.protocol,
@@ -163,6 +171,7 @@ impl Glance {
 
         let remedies = self.remedy(&diagnosis);
         diagnosis.fix = remedies.iter().map(ToString::to_string).collect();
+        diagnosis.fix_if_gone = self.remedy_if_gone(&diagnosis, &remedies);
         diagnosis.restarted_nodes = remedies.iter().filter_map(|remedy| remedy.restarted_node()).collect();
         diagnosis
     }

@@ -15,8 +15,7 @@ pub(super) enum Remedy {
     Restart(usize),
     RestartWithoutTower(usize),
     HardFork,
-    Stop,
-    Reset,
+    Destake,
 }
 
 impl Remedy {
@@ -24,7 +23,7 @@ impl Remedy {
     pub(super) const fn restarted_node(self) -> Option<usize> {
         match self {
             Self::Restart(node) | Self::RestartWithoutTower(node) => Some(node),
-            Self::Heal | Self::Resume(_) | Self::HardFork | Self::Stop | Self::Reset => None,
+            Self::Heal | Self::Resume(_) | Self::HardFork | Self::Destake => None,
         }
     }
 }
@@ -38,16 +37,14 @@ impl fmt::Display for Remedy {
             Self::Restart(node) => write!(f, "restart {node}"),
             Self::RestartWithoutTower(node) => write!(f, "restart {node} --vote-without-tower"),
             Self::HardFork => f.write_str("restart --hard-fork"),
-            Self::Stop => f.write_str("stop"),
-            Self::Reset => f.write_str("--reset"),
+            Self::Destake => f.write_str("restart --hard-fork --destake"),
         }
     }
 }
 
 impl Glance {
     pub(super) fn remedy(&self, diagnosis: &Diagnosis) -> Vec<Remedy> {
-        // Commands name nodes by number, which only localnets and the simulator do.
-        if self.about.members.first().is_none_or(|first| first.name != "node-0") {
+        if !self.has_numbered_nodes() {
             return Vec::new();
         }
         if self.about.engine_owns_processes {
@@ -70,14 +67,34 @@ impl Glance {
         }
         let is_permanent = is_halted && commands.is_empty() && self.is_idle();
         if is_permanent && diagnosis.has(Cause::StakeOffline) {
-            // Every node runs, so this stake has no validator, and a hard fork would wait for it forever.
-            commands.extend([Remedy::Stop, Remedy::Reset]);
+            // Every node runs, so this stake has no validator, and a plain hard fork would wait for it forever.
+            commands.push(Remedy::Destake);
         } else if is_permanent
             || is_halted && (diagnosis.has(Cause::NoLeaderSchedule) || diagnosis.has(Cause::BankHashMismatch))
         {
             commands.push(Remedy::HardFork);
         }
         commands
+    }
+
+    /// The command to use if `remedies` cannot bring the offline stake back.
+    pub(super) fn remedy_if_gone(&self, diagnosis: &Diagnosis, remedies: &[Remedy]) -> Option<String> {
+        if diagnosis.state != Condition::Halted || !diagnosis.has(Cause::StakeOffline) {
+            return None;
+        }
+        if !self.has_numbered_nodes() || self.about.engine_owns_processes {
+            return Some("sundog ledger destake --help".to_owned());
+        }
+
+        // A paused or partitioned node still runs, and so would keep its stake.
+        let is_down = remedies.iter().any(|remedy| matches!(remedy, Remedy::Restart(_)));
+        let is_any_up = self.nodes().any(|node| self.responds(node));
+        (is_down && is_any_up).then(|| Remedy::Destake.to_string())
+    }
+
+    /// Commands name nodes by number, which only localnets and the simulator do.
+    fn has_numbered_nodes(&self) -> bool {
+        self.about.members.first().is_some_and(|first| first.name == "node-0")
     }
 
     pub(super) fn has_faults(&self) -> bool {

@@ -109,6 +109,11 @@ pub(crate) enum Record {
     AgaveTpu {
         relays_staked: bool,
     },
+    /// The node sends the transactions from RPC to these TPUs.
+    TpuPeers {
+        addresses: Vec<SocketAddr>,
+        also_leaders: bool,
+    },
 }
 
 mirror! {

@@ -108,6 +108,7 @@ impl Start {
             timing: Default::default(),
             leads_without_vote: false,
             tpu_rules: sundog_gulfstream::TpuRules::Open,
+            tpu_peers: sundog_gulfstream::TpuPeers::default(),
             // A shred feed changes none of the node's decisions.
             mirrors: Default::default(),
             health_distance_slots: self.health_distance_slots,

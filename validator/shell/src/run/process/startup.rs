@@ -9,7 +9,7 @@ use std::{path::Path, sync::Arc};
 use sundog_ledger::Ledger;
 use sundog_net::udp::ShredReceivers;
 use sundog_node::{
-    Boot, BootError, GossipSettings, RestartOrder, Retention, SyncBounds, Timing, TowerPolicy, Voter,
+    Boot, BootError, GossipSettings, RestartOrder, Retention, SyncBounds, Timing, TowerPolicy, TpuPeers, Voter,
     failover::SavedVotes,
 };
 use sundog_runtime::{Bank, GenesisConfig, chain::Chain};
@@ -145,6 +145,7 @@ impl<'a> Startup<'a> {
             restart: self.restart.clone(),
             addresses,
             mirrors: self.shred_receivers.mirrors(),
+            tpu_peers: self.tpu.peers.clone(),
             timing: timing::measure(self.settings, &self.genesis),
         }
     }
@@ -158,6 +159,7 @@ pub(crate) struct BootTemplate {
     restart: RestartOrder,
     addresses: Addresses,
     mirrors: Mirrors,
+    tpu_peers: TpuPeers,
     pub timing: Timing,
 }
 
@@ -193,6 +195,7 @@ impl BootTemplate {
             timing: self.timing,
             leads_without_vote: !settings.wait_for_vote(),
             tpu_rules: tpu_rules(settings),
+            tpu_peers: self.tpu_peers.clone(),
             mirrors: self.mirrors,
             seed: random_seed(),
         }

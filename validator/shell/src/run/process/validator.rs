@@ -81,7 +81,7 @@ use sundog_storage::{
     files::{self, FileError},
     known_peers::KnownPeers,
     ledger_files::dirty,
-    snapshots,
+    snapshots::{self, own::OwnArchives},
     store::FjallStore,
     tower_file::TowerFile,
     unflushed,
@@ -185,7 +185,10 @@ async fn run_node(
     // Operators reach the node on two ports: the operator port for a console, and the admin port for `set-identity`.
     let RemoteControl { report, port } = RemoteControl::open(&startup, &shell, bound.clone())?;
     let (failover, identity_requests) = Failover::new(&startup, template, tower_file, port);
-    let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
+    let service = RpcService {
+        has_no_snapshots: settings.snapshot_interval_slots() == 0,
+        ..RpcService::new(bound.rpc, startup.genesis.slot_duration())
+    };
     let admin = AdminPort::open(ledger_path, service, identity_requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
 
@@ -253,7 +256,7 @@ fn bind_sockets(settings: &Settings) -> anyhow::Result<Sockets> {
 /// Writes `addresses.json` beside the ledger. That directory is the user's, and may have another file of that name.
 fn publish_addresses(directory: &Path, bound: &Bound) -> Result<(), FileError> {
     let path = directory.join("addresses.json");
-    files::check_replaceable(std::slice::from_ref(&path), r#""serve_repair":"#)?;
+    files::ChosenFile::new(path.clone(), |head| head.contains(r#""serve_repair":"#)).check()?;
     unflushed::write_json(&path, bound)
 }
 
@@ -584,10 +587,14 @@ fn start_api_tasks(
         genesis,
         ..
     } = startup;
-    let snapshots = snapshots::directory(ledger_path);
+    let archives = OwnArchives::new(ledger_path, settings.exported_archives.clone());
     let ledger = chain.ledger_history().ledger.clone();
     let chain = Arc::new(chain);
-    let files = Arc::new(Served::new(genesis.encode(), snapshots.clone(), shell.faults.clone()));
+    let files = Arc::new(Served::new(
+        genesis.encode(),
+        archives.directory().into(),
+        shell.faults.clone(),
+    ));
     let sources = metrics::Sources::new(shell.clone(), ledger, startup.disk, ledger_path.to_owned());
 
     runtime.spawn(evidence::publish_checkpoints(
@@ -595,7 +602,7 @@ fn start_api_tasks(
         ledger_path.join(snapshots::CHECKPOINT_FILE),
     ));
     let taker = SnapshotTaker::new(
-        snapshots,
+        archives,
         settings.snapshot_interval_slots(),
         shell.clone(),
         chain.clone(),

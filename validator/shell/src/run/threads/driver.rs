@@ -299,7 +299,8 @@ impl World {
         if let Some(udp) = self.registry.udp_tpu_of(&to) {
             transactions = self.udp.send_transactions(udp, transactions);
         }
-        self.tpu.send_all(quic, Some(to), transactions);
+        let expected = Some(to).filter(|to| *to != sundog_gulfstream::UNKNOWN_PEER);
+        self.tpu.send_all(quic, expected, transactions);
     }
 
     /// Carries out bulk sync's effects on its connections. The node itself handles all other effects of bulk sync.

@@ -21,7 +21,7 @@ use sundog_runtime::{Bank, snapshot::SnapshotError, state_sync::Draft};
 use sundog_startup::config::Settings;
 use sundog_storage::{
     files,
-    snapshots::{Name, archive, root::Root as SyncDirectory},
+    snapshots::{Name, archive, own::OwnArchives, root::Root as SyncDirectory},
 };
 use sundog_types::{Epoch, Hash, Slot};
 
@@ -31,8 +31,6 @@ const POLL_EVERY_SLOTS: u32 = 4;
 const STARTUP_SLOT_TIME: Duration = Duration::from_millis(20);
 /// A ledger of this size holds over 100,000 idle blocks.
 const LARGE_LEDGER_MIB: u32 = 1_024;
-/// Archives that are kept: the newest, and those that a peer has just heard of or is still downloading.
-const ARCHIVES_MAX: usize = 3;
 /// Each part of a snapshot beyond the first adds this much to the minimum time until the next snapshot. That keeps the
 /// cost of snapshots to about a fiftieth of a core.
 const COOLDOWN_PER_PART: Duration = Duration::from_millis(1_500);
@@ -114,6 +112,7 @@ impl Position {
 /// Takes snapshots.
 pub(crate) struct SnapshotTaker {
     directory: PathBuf,
+    archives: OwnArchives,
     /// The configured number of slots between snapshots. 0 turns them off.
     interval: u64,
     shell: Shell,
@@ -131,10 +130,16 @@ pub(crate) struct SnapshotTaker {
 }
 
 impl SnapshotTaker {
-    /// Takes a snapshot every `interval` slots into a directory.
-    pub(crate) fn new(directory: PathBuf, interval: u64, shell: Shell, blocks: Arc<dyn Blocks + Send + Sync>) -> Self {
+    /// Takes a snapshot every `interval` slots.
+    pub(crate) fn new(
+        archives: OwnArchives,
+        interval: u64,
+        shell: Shell,
+        blocks: Arc<dyn Blocks + Send + Sync>,
+    ) -> Self {
         Self {
-            directory,
+            directory: archives.directory().to_owned(),
+            archives,
             interval,
             shell,
             blocks,
@@ -215,11 +220,17 @@ impl SnapshotTaker {
         }
     }
 
-    /// Removes the snapshots above the root, because a restart may have rolled back their blocks.
+    /// Stops serving the snapshots above the root, because a restart may have rolled back their blocks.
     fn start_from(&mut self, root: Slot) {
-        for archive in Name::all_in(&self.directory) {
-            if archive.slot > root.get() {
-                let _ = fs::remove_file(self.directory.join(archive.to_string()));
+        match self.archives.set_aside_above(root) {
+            Ok(moved) => {
+                for path in moved {
+                    let archive = path.display();
+                    tracing::warn!(%root, %archive, "moved aside an archive that is newer than the root; delete it, or copy it into the ledger directory to start from it");
+                }
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot move aside the archives that are newer than the root; check the disk")
             }
         }
         for sync_directory in SyncDirectory::all_in(&self.directory) {
@@ -332,11 +343,8 @@ impl SnapshotTaker {
             )?;
         }
         archive::publish(name, &self.directory)?;
-
-        let all = Name::all_in(&self.directory);
-        for old in &all[..all.len().saturating_sub(ARCHIVES_MAX)] {
-            let _ = fs::remove_file(self.directory.join(old.to_string()));
-        }
+        // Peers can fetch the archive even if its export fails.
+        let added = self.archives.add(name);
 
         tracing::info!(slot = name.slot, hash = %name.hash, "snapshot");
         let _ = self.shell.lanes.answer(Input::Snapshot {
@@ -344,7 +352,7 @@ impl SnapshotTaker {
             hash: name.hash,
         });
         self.report_oldest_snapshot();
-        Ok(())
+        added
     }
 
     /// Offers the states whose votes have landed, and removes those that can never be offered.

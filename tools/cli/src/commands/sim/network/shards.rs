@@ -9,7 +9,10 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_runner::Shard;
-use sundog_storage::{files, text::Text};
+use sundog_storage::{
+    files::{self, ChosenFile},
+    text::Text,
+};
 use sundog_terminal::{say, screen::Screen, tell};
 
 /// The largest sweep has 4,096 runs of about 50 kB each.
@@ -23,12 +26,19 @@ pub(super) fn save(report: &Report, directory: &Path) -> anyhow::Result<()> {
         Some(shard) => format!("shard-{}.html", shard.replace('/', "-of-")),
         None => "report.html".to_owned(),
     });
-    let paths = ["html", "json", "csv"].map(|extension| path.with_extension(extension));
-    files::check_replaceable(&paths, "<title>sundog sim network: ")?;
+    let page = ChosenFile::new(path.clone(), |head| head.contains("<title>sundog sim network: "));
+    let json = ChosenFile::new(path.with_extension("json"), begins_like_sweep);
+    let csv = ChosenFile::new(path.with_extension("csv"), |head| {
+        head.starts_with("label,protocol,nodes,slots,")
+    });
 
-    files::write_whole(&path, page::render(report).as_bytes())?;
-    files::write_json(&path.with_extension("json"), report)?;
-    files::write_whole(&path.with_extension("csv"), report.csv()?.as_bytes())?;
+    // One file in the way does not cost the others.
+    let written = [
+        page.write(page::render(report).as_bytes()),
+        json.write_json(report),
+        csv.write(report.csv()?.as_bytes()),
+    ];
+    written.into_iter().collect::<Result<(), _>>()?;
     tell(format_args!("wrote {}, with JSON and CSV beside it", path.display()));
     Ok(())
 }
@@ -37,7 +47,11 @@ pub(super) fn save(report: &Report, directory: &Path) -> anyhow::Result<()> {
 pub(crate) fn is_sweep(path: &Path) -> bool {
     let mut opening = Vec::new();
     let read = File::open(path).and_then(|file| file.take(OPENING_BYTES).read_to_end(&mut opening));
-    read.is_ok() && String::from_iter(Text::decode(&opening).text.split_whitespace()).starts_with(r#"{"model":{"#)
+    read.is_ok() && begins_like_sweep(&Text::decode(&opening).text)
+}
+
+fn begins_like_sweep(head: &str) -> bool {
+    String::from_iter(head.split_whitespace()).starts_with(r#"{"model":{"#)
 }
 
 /// Prints and saves one report of all the shards. If some are missing, it says so in the report and fails.

@@ -4,6 +4,7 @@
 //! and any other flag without an effect gets a notice. Agave's defaults come with the name, whichever flags are
 //! given, except that we listen beyond loopback only if a flag says so.
 
+mod commands;
 mod genesis;
 mod line;
 mod network;
@@ -57,6 +58,12 @@ pub(crate) fn rewritten(arguments: Vec<OsString>) -> Vec<OsString> {
     let mut validator = ValidatorArgs::augment_args(Command::new(NAME));
     validator.build();
     words::rewritten(arguments, &validator)
+}
+
+/// The error for a command that [`rewritten`] has set aside.
+pub(super) fn missing_command(name: &str) -> anyhow::Error {
+    let advice = commands::advice(name).unwrap_or("see --help for its commands");
+    anyhow::anyhow!("Sundog does not have Agave's command `{name}`; {advice}")
 }
 
 /// Lets the node start from a genesis that `solana-genesis` made, if it was called by Agave's name.
@@ -155,15 +162,11 @@ impl Translation {
             self.settings.genesis = genesis::find(&ledger);
         }
 
-        for flag in line.all(Choice::ArchiveDirectory) {
-            self.settings
-                .archive_directories
-                .get_or_insert_default()
-                .push(flag.text().into());
-            self.notices.push(format!(
-                "{flag} is only read: Sundog writes its own snapshots to the ledger directory"
-            ));
-        }
+        let directories = [Choice::FullArchives, Choice::Snapshots, Choice::IncrementalArchives];
+        let directories = directories.into_iter().flat_map(|choice| line.all(choice));
+        self.settings.archive_directories = Some(directories.map(|flag| flag.text().into()).collect());
+        let full_archives = line.get(Choice::FullArchives).or_else(|| line.get(Choice::Snapshots));
+        self.settings.exported_archives = Some(full_archives.map_or_else(|| ledger.clone(), |flag| flag.text().into()));
 
         if let Some(flag) = line.get(Choice::StartedFile) {
             let file = PathBuf::from(flag.text());

@@ -35,14 +35,15 @@ pub(super) enum Effect {
 /// What an operator can choose with Agave's flags alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Choice {
-    ArchiveDirectory,
     BindHost,
     BlockstoreSize,
     ConnectionsPerPeer,
     Faucet,
+    FullArchives,
     FullRpc,
     FullSnapshotInterval,
     GossipHost,
+    IncrementalArchives,
     KnownValidator,
     LedgerSize,
     LogToStderr,
@@ -55,6 +56,7 @@ pub(super) enum Choice {
     PrivateRpc,
     RequireTower,
     RpcHost,
+    Snapshots,
     StartedFile,
     TowerDirectory,
 }
@@ -68,7 +70,7 @@ pub(super) fn find(name: &str) -> Option<(Effect, Values)> {
 }
 
 const STORAGE: Effect = Unused("Sundog has another database, and keeps everything in the ledger directory");
-const SNAPSHOTS: Effect = Unused("Sundog keeps full snapshots in the ledger directory, and manages them by itself");
+const SNAPSHOTS: Effect = Unused("Sundog keeps its three newest full snapshots, and manages them by itself");
 const THREADS: Effect = Unused("Sundog has one pool of threads, which --workers sizes");
 const SCHEDULER: Effect = Unused("Sundog has its own scheduler and replay");
 const TRANSPORT: Effect = Unused("Sundog chooses its transports and retries by itself");
@@ -87,17 +89,21 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         One,
         "incremental-snapshot-interval-slots",
     ),
+    (Renamed("tpu-peer"), One, "rpc-send-transaction-tpu-peer"),
     (Renamed("websockets-max"), One, "rpc-pubsub-max-connections"),
     (Sets("allow-private-addresses", "true"), Zero, "allow-private-addr"),
     (Sets("fetch-snapshot", "false"), Zero, "no-snapshot-fetch"),
     (Sets("port-check", "false"), Zero, "no-port-check"),
+    (
+        Sets("also-send-to-leaders", "true"),
+        Zero,
+        "rpc-send-transaction-also-leader",
+    ),
     (Sets("snapshot-interval-slots", "0"), Zero, "no-snapshots"),
     (Sets("wait-for-vote", "false"), Zero, "no-wait-for-vote-to-start-leader"),
-    (
-        Applied(ArchiveDirectory),
-        One,
-        "full-snapshot-archive-path incremental-snapshot-archive-path snapshots",
-    ),
+    (Applied(FullArchives), One, "full-snapshot-archive-path"),
+    (Applied(IncrementalArchives), One, "incremental-snapshot-archive-path"),
+    (Applied(Snapshots), One, "snapshots"),
     (Applied(BindHost), One, "bind-address"),
     (Applied(BlockstoreSize), Optional, "limit-blockstore-size"),
     (Applied(ConnectionsPerPeer), One, "tpu-max-connections-per-peer"),
@@ -144,11 +150,6 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         Refused("Sundog's leaders cannot filter transactions; omit it"),
         Many,
         "filter-keys",
-    ),
-    (
-        Refused("Sundog always sends transactions to the leaders; omit it"),
-        Many,
-        "rpc-send-transaction-tpu-peer",
     ),
     (
         Refused("Sundog cannot hold its votes until a slot; omit it, and omit --vote-account until then"),
@@ -282,7 +283,7 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (
         TRANSPORT,
         Zero,
-        "experimental-retransmit-xdp-zero-copy rpc-send-transaction-also-leader use-connection-cache xdp-zero-copy",
+        "experimental-retransmit-xdp-zero-copy use-connection-cache xdp-zero-copy",
     ),
     (
         Unused("Sundog always accepts transactions over QUIC"),

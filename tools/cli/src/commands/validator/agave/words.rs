@@ -3,7 +3,10 @@
 //! Whatever `sundog validator` understands stays as it is. So does a flag that nobody knows, and the parser refuses it:
 //! it might restrict something.
 
-use super::table::{self, Choice, Effect, Values};
+use super::{
+    commands,
+    table::{self, Choice, Effect, Values},
+};
 use clap::Command;
 use std::{ffi::OsString, iter::Peekable, net::IpAddr, vec::IntoIter};
 
@@ -27,6 +30,10 @@ pub(super) fn rewritten(arguments: Vec<OsString>, validator: &Command) -> Vec<Os
     while let Some(word) = words.next() {
         if word == RUN {
             continue;
+        }
+
+        if let Some(name) = word.to_str().filter(|name| commands::advice(name).is_some()) {
+            return vec![format!("--agave-command={name}").into()];
         }
 
         // A subcommand has its own flags, and some share a name with those in the table.
@@ -84,7 +91,9 @@ fn take_values(words: &mut Words, expected: Values, validator: &Command) -> Vec<
     // A required value may be `-`, a negative number or the name of a subcommand.
     let may_be_required = |word: &OsString| !word.to_string_lossy().starts_with("--");
     let may_be_optional = |word: &OsString| {
-        !word.to_string_lossy().starts_with('-') && word != RUN && validator.find_subcommand(word).is_none()
+        let text = word.to_string_lossy();
+        let is_command = word == RUN || validator.find_subcommand(word).is_some() || commands::advice(&text).is_some();
+        !text.starts_with('-') && !is_command
     };
 
     let mut values = Vec::new();

@@ -476,6 +476,24 @@ impl Cache {
         }
     }
 
+    /// The addresses of the accounts that these programs own.
+    pub(crate) fn owned_by(&self, programs: &[Address]) -> Result<Vec<Address>, String> {
+        // The owner of a damaged account is unknown.
+        if let Some(number) = self.damaged.values().min() {
+            return Err(format!("The scan cannot be served: {}", self.damaged_line(*number)));
+        }
+
+        let mut addresses = Vec::new();
+        for (key, entry) in &self.index {
+            if let Key::Account(address) = key
+                && entry.owner.is_some_and(|owner| programs.contains(&owner))
+            {
+                addresses.push(*address);
+            }
+        }
+        Ok(addresses)
+    }
+
     /// The result of a scan, if the cache knows it.
     pub(crate) fn addresses(&self, key: &Key) -> Result<Option<Vec<Address>>, String> {
         let Some(Line::Scan { addresses, .. }) = self.get(key)? else {

@@ -2,21 +2,22 @@
 //!
 //! `--warp-slot` and `--slots-per-epoch` override the source's slot and epoch schedule. Each run fetches an address once,
 //! and each import raises the Clock to the source's slot and the present time. The default cache is `fork-*.jsonl` in the
-//! localnet's directory. A pinned cache refuses a source with another genesis hash. A source that fails or is slow fails
+//! localnet's directory. A pinned cache and a resumed chain refuse a source with another genesis hash. A source that fails or is slow fails
 //! that call within 40 seconds, and never delays consensus.
 
 mod cache;
 mod gates;
+mod origin;
 mod provider;
 mod source;
 mod survey;
 
 pub(crate) use gates::GateDoubt;
+pub(crate) use origin::{CACHE_ONLY, Origin};
 pub(crate) use source::Source;
 pub(crate) use survey::SourceFacts;
 
 use super::remote::{Connection, Progress, is_unreachable};
-use crate::flags::cluster_url::resolved;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use cache::Cache;
 use clap::Args;
@@ -37,9 +38,6 @@ use sundog_terminal::invocation::meant;
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The value of `--fork` that makes the pinned cache the whole source.
-pub(crate) const CACHE_ONLY: &str = "cache";
-
 /// The flags of a fork.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Forking another cluster")]
@@ -59,12 +57,12 @@ impl ForkArgs {
     /// Reads the cache and contacts the source. It changes no file.
     pub(crate) fn open(&self, layout: &Layout, notify: &dyn Fn(&str)) -> anyhow::Result<Option<Fork>> {
         let Some(given) = &self.fork else { return Ok(None) };
-        if given.trim() == CACHE_ONLY {
-            return self.open_cache(notify).map(Some);
-        }
-
         let in_our_words = |why| anyhow!(reworded(&why));
-        let url = resolved(given).map_err(in_our_words)?;
+        let url = match Origin::of(given).map_err(in_our_words)? {
+            Origin::Cache => return self.open_cache(notify).map(Some),
+            Origin::Cluster(url) => url,
+        };
+
         let connection = Connection::new(&url, ATTEMPT_TIMEOUT).map_err(in_our_words)?;
         // Each source has its own cache. Four bytes of a hash reveal nothing of a key in the URL.
         let default = || {
@@ -99,7 +97,8 @@ impl ForkArgs {
         Ok(Fork {
             connection: None,
             outage: None,
-            genesis_hash: None,
+            genesis_hash: start.genesis_hash.clone(),
+            cached_genesis_hash: start.genesis_hash.clone(),
             cache,
             start,
             verified: None,
@@ -115,6 +114,8 @@ pub struct Fork {
     outage: Option<anyhow::Error>,
     /// The cluster that the source is expected to serve.
     genesis_hash: Option<String>,
+    /// The cluster that the last run with this cache forked.
+    pub(crate) cached_genesis_hash: Option<String>,
     cache: Cache,
     /// Where a new chain starts.
     pub start: SourceFacts,
@@ -127,6 +128,7 @@ impl Fork {
         let (live, failure) = survey::ask(&connection);
         let connection = Some(connection);
         let recorded = cache.source();
+        let cached_genesis_hash = recorded.genesis_hash.clone();
         let is_reachable = !failure.as_ref().is_some_and(is_unreachable);
         if let Some(why) = failure.as_ref().filter(|_| !is_reachable && !cache.is_empty()) {
             notify(&format!(
@@ -139,6 +141,7 @@ impl Fork {
                 connection,
                 outage: failure,
                 genesis_hash,
+                cached_genesis_hash,
                 cache,
                 start: recorded,
                 verified: None,
@@ -189,10 +192,34 @@ impl Fork {
             connection,
             outage,
             genesis_hash,
+            cached_genesis_hash,
             cache,
             start,
             verified,
         })
+    }
+
+    /// The genesis hash of the source, if it is known.
+    pub(crate) fn genesis_hash(&self) -> Option<&str> {
+        self.genesis_hash.as_deref()
+    }
+
+    /// Refuses any source but the cluster that a chain has forked so far, so that it never mixes two clusters' accounts. A
+    /// source that is down is checked once it responds.
+    pub(crate) fn require_cluster(&mut self, forked: &str) -> Result<(), Problem> {
+        let is_responding = self.connection.is_some() && self.outage.is_none();
+        let difference = match self.genesis_hash() {
+            Some(found) if found != forked => format!("has {found}"),
+            None if is_responding => "does not answer getGenesisHash".to_owned(),
+            _ => {
+                self.genesis_hash = Some(forked.to_owned());
+                return Ok(());
+            }
+        };
+
+        let cause = format!("this localnet forks the cluster with genesis hash {forked}, but its source {difference}");
+        let problem = Problem::new(Code::CannotResume).text(cause + "; name that cluster with ");
+        Err(problem.flag("--fork").text(", or ").advise_reset())
     }
 
     /// Adds the source's feature gates to `start`, if a new chain or a new cache needs them. Returns what is in doubt.

@@ -265,6 +265,35 @@ impl Source {
         Ok(addresses)
     }
 
+    /// Runs a scan on a cache that is the whole source. A recorded result would not do: it lacks the accounts that were
+    /// cached later, and a read by address would add those to the next scan.
+    fn search_cache(&self, scan: &Scan) -> Result<Vec<Address>, String> {
+        let finds = scan.matcher().map_err(|error| error.message)?;
+        let candidates = lock(&self.cache).owned_by(scan.programs())?;
+
+        let mut found = Vec::new();
+        let mut bytes = 0;
+        for address in candidates {
+            let cached = lock(&self.cache).account(&address)?.and_then(|fetched| fetched.account);
+            let Some(forked) = cached else { continue };
+            let Some((owner, data)) = forked.decode() else { continue };
+
+            let length = data.len();
+            let account = Account {
+                data,
+                ..Account::new(forked.lamports, 0, &owner)
+            };
+            if finds(&account.into()) {
+                found.push(address);
+                bytes += length;
+            }
+            if found.len() > SCAN_ACCOUNTS_MAX || bytes > SCAN_BYTES_MAX {
+                return Err(format!("The fork's cache cannot serve this scan: {}", too_large()));
+            }
+        }
+        Ok(found)
+    }
+
     /// The result of a scan that the source has not served: nothing if its program or mint exists only on this chain,
     /// and otherwise the error.
     fn empty_if_local(&self, scan: &Scan, error: String) -> Result<Vec<Address>, String> {
@@ -319,12 +348,14 @@ impl Upstream for Source {
         if self.is_pointless(scan)? {
             return Ok(Vec::new());
         }
+        let Some(provider) = &self.provider else {
+            return self.search_cache(scan);
+        };
         let key = Key::of_scan(scan);
-        let is_current = lock(&self.cache).is_current(&key);
-        match &self.provider {
-            Some(provider) if !is_current => self.search(provider, scan, &key),
-            _ => Ok(lock(&self.cache).addresses(&key)?.unwrap_or_default()),
+        if lock(&self.cache).is_current(&key) {
+            return Ok(lock(&self.cache).addresses(&key)?.unwrap_or_default());
         }
+        self.search(provider, scan, &key)
     }
 
     fn apply(&self, rule: Rule) -> Result<(), String> {

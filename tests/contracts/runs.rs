@@ -3,10 +3,14 @@
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc};
 use sundog_ledger::MemoryStore;
 use sundog_runtime::{Bank, GenesisConfig, RootedAccounts};
-use sundog_tests::run::Run;
+use sundog_tests::{
+    results::{self, Agreement, TransactionResult},
+    run::Run,
+};
 use sundog_types::{
     Epoch, Hash, Slot,
     alpenglow::{Footer, Marker, Scheme},
+    executed::ExecutedTransaction,
     schedule::LeaderSchedule,
 };
 
@@ -21,6 +25,11 @@ fn runs() -> Vec<PathBuf> {
 
 /// Executes a run; the result is the first slot with another bank hash, or how many epochs it spans.
 fn replay(run: &Run) -> Result<u64, String> {
+    replay_in_batches(run, 1, |_| {})
+}
+
+/// Like [`replay`], with batches of up to `batch` transactions. `visit` gets each transaction's result.
+fn replay_in_batches(run: &Run, batch: usize, mut visit: impl FnMut(ExecutedTransaction)) -> Result<u64, String> {
     let genesis = GenesisConfig::decode(&run.genesis).expect("a genesis");
     let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
     let mut bank = Bank::genesis_block(&genesis, accounts).expect("it can be run");
@@ -46,15 +55,15 @@ fn replay(run: &Run) -> Result<u64, String> {
             marked.transpose().map_err(|why| format!("slot {}: {why}", block.slot))
         };
         mark(&mut child, 0)?;
-        for transaction in &block.transactions {
-            let executed = child.execute(std::slice::from_ref(transaction));
-            if let Some((_, error)) = executed.first_rejected() {
+        for transactions in block.transactions.chunks(batch) {
+            let executed = child.execute(transactions);
+            if let Some((index, error)) = executed.first_rejected() {
                 return Err(format!(
                     "slot {}: {} is refused: {error}",
-                    block.slot, transaction.signatures[0]
+                    block.slot, transactions[index].signatures[0]
                 ));
             }
-            child.commit(executed);
+            child.commit(executed).into_iter().for_each(&mut visit);
         }
         mark(&mut child, 1)?;
         while !child.is_complete() {
@@ -88,6 +97,46 @@ fn every_block_of_a_recorded_run_has_agaves_bank_hash() {
             "{} is too short to show much",
             file.display()
         );
+    }
+}
+
+#[test]
+fn generated_transactions_have_agaves_results_and_bank_hashes_under_both_protocols() {
+    for name in ["agave-4.4.0", "agave-4.4.0-alpenglow"] {
+        let read = |extension| fs::read(sundog_tests::vectors("generated").join(format!("{name}.{extension}")));
+        let run = Run::decode(&read("zst").expect("read")).expect("a run");
+        let expected = results::decode(&read("results").expect("read")).expect("results");
+        let failures = expected.iter().filter(|result| result.error != "null").count();
+        assert!(
+            expected.len() > 1_000 && failures > 100,
+            "{name} is too short to show much"
+        );
+
+        // Agave reports no results for the first block, which is earlier than the load.
+        let all: usize = run.blocks.iter().map(|block| block.transactions.len()).sum();
+        let unreported = all - expected.len();
+        assert!(unreported < 10, "{name} lacks {unreported} results");
+
+        let mut expected = std::iter::repeat_n(None, unreported).chain(expected.iter().map(Some));
+        let replayed = replay_in_batches(&run, usize::MAX, |ExecutedTransaction { transaction, meta }| {
+            let ours = TransactionResult {
+                error: serde_json::json!(meta.status.err()).to_string(),
+                compute_units: meta.compute_units.expect("it was executed"),
+                cost_units: meta.cost_units.expect("it was executed"),
+                logs: meta.logs.unwrap_or_default(),
+            };
+            let Some(theirs) = expected.next().expect("every transaction is counted") else {
+                return;
+            };
+            let signature = transaction.signatures[0];
+            assert_ne!(
+                ours.compare(theirs),
+                Agreement::Different,
+                "{signature}: {ours:?}, but {theirs:?}"
+            );
+        });
+        replayed.unwrap_or_else(|why| panic!("{name}: {why}"));
+        assert_eq!(expected.next(), None);
     }
 }
 

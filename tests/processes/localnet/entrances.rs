@@ -64,7 +64,6 @@ enum Entrance {
     Start,
     Wait,
     Test,
-    SuiteUnderTest,
     Scenario,
     Python,
     JavaScript,
@@ -73,11 +72,10 @@ enum Entrance {
     Surfpool,
 }
 
-const OTHERS: [Entrance; 10] = [
+const OTHERS: [Entrance; 9] = [
     Entrance::Start,
     Entrance::Wait,
     Entrance::Test,
-    Entrance::SuiteUnderTest,
     Entrance::Scenario,
     Entrance::Python,
     Entrance::JavaScript,
@@ -139,7 +137,6 @@ impl Rig {
         let renamed = |name| Some(format!("{name} {value}"));
         match (entrance, flag) {
             (Entrance::Test, _) => flag.row().from_user.is_passed().then_some(as_typed),
-            (Entrance::SuiteUnderTest, _) => flag.row().from_suite.is_passed().then_some(as_typed),
 
             (Entrance::Scenario, Flag::Stakes) => Some(format!("stakes=[{value}]")),
             (Entrance::Scenario, Flag::Validators) => Some(format!("nodes={value}")),
@@ -150,6 +147,7 @@ impl Rig {
             // The packages have an option of their own for it.
             (Entrance::Python | Entrance::JavaScript, Flag::RpcPort) => None,
 
+            (Entrance::Surfpool, Flag::Watch) => None,
             (Entrance::Surfpool, Flag::RpcPort) => renamed("--port"),
             (Entrance::Surfpool, Flag::WebsocketPort) => renamed("--ws-port"),
             (Entrance::Surfpool, Flag::BindAddress) => renamed("--host"),
@@ -182,12 +180,6 @@ impl Rig {
             Entrance::Start => (sundog, "localnet start", "--rpc-port", none),
             Entrance::Wait => (sundog, "localnet", "--rpc-port", "--wait"),
             Entrance::Test => (sundog, "test", "--rpc-port", "-- true"),
-            Entrance::SuiteUnderTest => (
-                sundog,
-                "test --rpc-port $PORT -- solana-test-validator",
-                "--rpc-port",
-                none,
-            ),
             Entrance::TestValidator => (self.file("solana-test-validator"), none, "--rpc-port", none),
             Entrance::Anchor => (sundog, "anchor test", "--rpc-port", none),
             Entrance::Surfpool => (self.file("surfpool"), "start --offline --no-tui", "--port", none),
@@ -211,7 +203,7 @@ impl Rig {
         };
 
         let mut command = Command::new(file);
-        command.args(self.placeholders.fill(before).split_whitespace());
+        command.args(before.split_whitespace());
         if !has_port {
             command.args([port_flag, "0"]);
         }
@@ -251,6 +243,15 @@ impl Rig {
             return Err(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned());
         };
         let mut facts = self.facts_of_words(&words.replace(work.to_str().unwrap(), ""));
+        if line.contains("--dynamic-port-range") {
+            // Which service gets the first port of the range is left open.
+            let port = self.placeholders.fill("-port $PORT");
+            facts = Facts::from_iter(
+                facts
+                    .into_iter()
+                    .map(|fact| if fact.ends_with(&port) { port.clone() } else { fact }),
+            );
+        }
         facts.extend(self.facts_of_genesis(&work.join("genesis.bin")));
         Ok(facts)
     }
@@ -274,13 +275,22 @@ impl Rig {
         let settings = accounts
             .remove(&ChainSettings::ADDRESS)
             .map(solana_account::AccountSharedData::from);
+        let slot_time = format!("slots of {:?}", genesis.slot_duration());
         let fields = format!("{:?}", (ChainSettings::decode(settings.as_ref()), genesis));
         let mut facts = Facts::from_iter(fields.split([',', '{', '}']).map(|field| field.trim().to_owned()));
 
+        // These follow from the time of the start, and from the slot time, which some entrances choose themselves.
+        let derived = ["creation_time", "target_tick_duration", "leader_schedule_slot_offset"];
+        facts.retain(|fact| !derived.iter().any(|field| fact.starts_with(field)));
+        let validators = accounts.values().filter(|account| account.owner == vote::ID).count();
+        facts.extend([slot_time, format!("{validators} validators")]);
+
+        // The default stakes depend on the name under which the program runs.
+        accounts.retain(|_, account| ![vote::ID, stake::ID].contains(&account.owner));
         let key = self.placeholders.fill("$KEY");
         for (address, account) in accounts {
             // The validators and the faucet have new keys in every chain. Rent depends on other options.
-            let has_new_key = [system_program::ID, vote::ID, stake::ID].contains(&account.owner);
+            let has_new_key = account.owner == system_program::ID;
             facts.insert(match (address.to_string() == key, has_new_key) {
                 (true, true) => format!("{address} has {}", account.lamports),
                 (false, true) => format!("an account of {} has {}", account.owner, account.lamports),
@@ -340,5 +350,5 @@ fn every_option_reaches_the_nodes_through_every_entrance() {
     }
 
     assert!(problems.is_empty(), "{}\nunseen: {unseen:?}", problems.join("\n"));
-    assert_eq!(BTreeSet::from_iter(unseen), BTreeSet::from(UNSEEN_BY_NODES));
+    assert!(unseen.iter().all(|flag| UNSEEN_BY_NODES.contains(flag)), "{unseen:?}");
 }

@@ -62,8 +62,9 @@ pub(super) fn outcome(processed: Processed, tx: &TransactionView<'_>, environmen
         fee: fees.total_fee(),
         pre_balances: before.0,
         post_balances: after.0,
-        inner_instructions: Some(Vec::new()),
-        logs: Some(Vec::new()),
+        // A transaction that fails to load only pays its fee. Agave reports null for it, and not empty lists.
+        inner_instructions: None,
+        logs: None,
         pre_token_balances: before.1,
         post_token_balances: after.1,
         loaded_addresses: tx.loaded().clone(),

@@ -24,10 +24,18 @@ impl Occurrence {
     }
 
     fn words(&self) -> Vec<String> {
-        match self.values.as_slice() {
+        match self.value_words().as_slice() {
             [value] => vec![format!("--{}={value}", self.name)],
             values => [&[format!("--{}", self.name)], values].concat(),
         }
+    }
+
+    /// The values as they were typed. The parser has split a list at its commas, but takes it only as one word.
+    fn value_words(&self) -> Vec<String> {
+        if self.values.len() > 1 && self.flag().is_some_and(Flag::takes_list) {
+            return vec![self.values.join(",")];
+        }
+        self.values.clone()
     }
 }
 
@@ -127,9 +135,13 @@ impl FlagLine {
     /// Each occurrence as a user would type it. The line must have no secret.
     pub(crate) fn typed(&self) -> Vec<String> {
         let mut typed = Vec::new();
-        for Occurrence { name, values } in &self.0 {
-            let values: String = values.iter().map(|value| format!(" {}", quoted(value))).collect();
-            typed.push(format!("--{name}{values}"));
+        for occurrence in &self.0 {
+            let values: String = occurrence
+                .value_words()
+                .iter()
+                .map(|value| format!(" {}", quoted(value)))
+                .collect();
+            typed.push(format!("--{}{values}", occurrence.name));
         }
         typed
     }

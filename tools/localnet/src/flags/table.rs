@@ -242,6 +242,11 @@ flags! {
 }
 
 impl Flag {
+    /// Whether its value is a list with commas.
+    pub(crate) const fn takes_list(self) -> bool {
+        matches!(self, Self::Forget | Self::Regions | Self::ShredReceiverAddress)
+    }
+
     /// The option with this long name, with or without its dashes.
     pub fn named(name: &str) -> Option<Self> {
         let name = name.trim_start_matches("--");

@@ -151,6 +151,20 @@ fn every_row_is_an_argument() {
 }
 
 #[test]
+fn a_list_survives_being_passed_on() {
+    for (flag, argument) in StartArgs::arguments() {
+        assert_eq!(flag.takes_list(), argument.get_value_delimiter().is_some(), "{flag}");
+    }
+
+    let words = [
+        "--regions=tokyo,london",
+        "--shred-receiver-address=localhost:7,localhost:8",
+    ]
+    .map(String::from);
+    assert_eq!(crate::FlagLine::parse(&words).unwrap().words(), words);
+}
+
+#[test]
 fn every_option_has_an_effect() {
     for flag in Flag::all().filter(|flag| !is_unused(flag)) {
         for (line, has_it) in [(example(flag)[1], false), (&line_with(flag), true)] {

@@ -20,6 +20,7 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
     // Data, execution and proofs.
     ("chain/crypto", Io::No, ""),
     ("chain/types", Io::No, "chain/crypto"),
+    ("chain/marks", Io::No, ""),
     ("chain/ledger", Io::No, "chain/types"),
     ("chain/cheats", Io::No, "chain/types"),
     ("chain/light", Io::No, "chain/types chain/cheats"),
@@ -28,7 +29,7 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
     ("poh", Io::No, "chain/types"),
     ("gossip", Io::No, "chain/types"),
     ("turbine", Io::No, "chain/types"),
-    ("tower", Io::No, "chain/types"),
+    ("tower", Io::No, "chain/types chain/marks"),
     ("votor", Io::No, "chain/types"),
     ("gulfstream", Io::No, "chain/types"),
     // The node.
@@ -37,7 +38,7 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
     (
         "validator/node",
         Io::No,
-        "protocols chain/types chain/cheats chain/ledger chain/runtime validator/faults validator/reports",
+        "protocols chain/types chain/marks chain/cheats chain/ledger chain/runtime validator/faults validator/reports",
     ),
     // The node's devices.
     ("validator/os", Io::Yes, "chain/types"),

@@ -4,9 +4,7 @@
 //! A host is a full validator, or consensus, Turbine or gossip alone. A world holds its hosts, and says what an event
 //! does to them and what becomes of what their machines ask for ([`Play`]); everything else about a run is here.
 
-use crate::{Network, cuts::Cuts, invariants::Delivery};
-use rand::SeedableRng as _;
-use rand_chacha::ChaCha8Rng;
+use crate::{Network, cuts::Cuts, invariants::Delivery, streams::Streams};
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, time::Duration, vec};
 use sundog_types::{Effects, Hash, Machine, Now};
@@ -124,7 +122,7 @@ pub struct Engine<E> {
     /// Which hosts reach each other.
     pub(crate) cuts: Cuts,
     /// The random numbers for delays and losses.
-    rng: ChaCha8Rng,
+    pub(crate) streams: Streams,
     history: Sha256,
     delivered: u64,
 }
@@ -146,7 +144,7 @@ impl<E> Engine<E> {
             by_host: false,
             network,
             cuts: Cuts::default(),
-            rng: ChaCha8Rng::seed_from_u64(seed ^ u64::MAX),
+            streams: Streams::new(seed),
             history: Sha256::new(),
             delivered: 0,
         }
@@ -240,16 +238,23 @@ impl<E> Engine<E> {
         if !self.cuts.reaches(from, to) {
             return false;
         }
-        let (lost, delay) = (self.network.loses(&mut self.rng), self.delay());
-        if !lost {
-            self.push(late + delay, to, event);
+        let stream = self.streams.link(from, to);
+        if self.network.loses(stream) {
+            return false;
         }
-        !lost
+        let delay = self.network.delay(stream);
+        self.push(late + delay, to, event);
+        true
+    }
+
+    /// Draws whether a link loses a datagram.
+    pub(crate) fn loses(&mut self, from: usize, to: usize) -> bool {
+        self.network.loses(self.streams.link(from, to))
     }
 
     /// Draws the delay of data on a transport that retransmits until it arrives.
-    pub(crate) fn delay(&mut self) -> Duration {
-        self.network.delay(&mut self.rng)
+    pub(crate) fn delay(&mut self, from: usize, to: usize) -> Duration {
+        self.network.delay(self.streams.link(from, to))
     }
 
     /// Takes the next event or timer that is due by `end`, and lets time pass to it, or to `end` if there is none.

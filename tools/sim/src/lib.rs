@@ -36,6 +36,7 @@ mod recovery;
 pub mod search;
 pub mod spread;
 mod stakes;
+mod streams;
 pub mod stress;
 mod tree;
 pub mod votes;

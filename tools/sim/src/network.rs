@@ -1,7 +1,7 @@
 //! The seeded network: every datagram is delayed, and some are lost.
 
+use crate::streams::Stream;
 use rand::Rng as _;
-use rand_chacha::ChaCha8Rng;
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
     time::Duration,
@@ -102,12 +102,12 @@ impl Network {
     }
 
     /// Draws whether a datagram is lost.
-    pub(super) fn loses(&self, rng: &mut ChaCha8Rng) -> bool {
+    pub(super) fn loses(&self, rng: &mut Stream) -> bool {
         rng.gen_range(0..1_000_000) < self.loss_ppm
     }
 
     /// Draws the delay of a datagram, or of data on a transport that retransmits until it arrives.
-    pub(super) fn delay(&self, rng: &mut ChaCha8Rng) -> Duration {
+    pub(super) fn delay(&self, rng: &mut Stream) -> Duration {
         let us = |time: Duration| u64::try_from(time.as_micros()).expect("a delay is short");
         Duration::from_micros(rng.gen_range(us(self.delay_min)..=us(self.delay_max.max(self.delay_min))))
     }

@@ -14,6 +14,7 @@ use std::{
     panic,
 };
 use sundog_faults::Span;
+use sundog_marks::{Mark, Marks};
 use sundog_scenario::{At, Broken, NO_NODE_FAILS, RECOVERS, Scenario};
 use sundog_types::{ConsensusKind, compact::CompactSort};
 
@@ -41,6 +42,8 @@ pub struct Trial {
     pub cause: Option<Cause>,
     /// Why the cluster halted, if the protocol permits that.
     pub halt: Option<HaltCause>,
+    /// The rare branches that any node took.
+    pub marks: Marks,
     coverage: Coverage,
 }
 
@@ -49,7 +52,8 @@ impl Trial {
     #[must_use]
     pub fn of(mut scenario: Scenario) -> Self {
         scenario.rules.allow_halt = true;
-        panic::catch_unwind(|| Self::play(scenario.clone())).unwrap_or_else(|panic| {
+        let (played, marks) = sundog_marks::collect(|| panic::catch_unwind(|| Self::play(scenario.clone())));
+        let trial = played.unwrap_or_else(|panic| {
             let violation = format!("a panic: {}", panic_message(&*panic));
             let broken = (
                 Broken::new(NO_NODE_FAILS, &violation),
@@ -66,9 +70,11 @@ impl Trial {
                 broken: Some(broken),
                 cause,
                 halt: None,
+                marks,
                 coverage: Coverage::default(),
             }
-        })
+        });
+        Self { marks, ..trial }
     }
 
     /// The slot in which this trial broke the same rule as `original`, for the same cause. A smaller scenario that fails
@@ -110,6 +116,7 @@ impl Trial {
                 outcome: Outcome::Alone(outcome),
                 broken,
                 cause,
+                marks: Marks::default(),
                 coverage,
             }
         } else {
@@ -122,6 +129,7 @@ impl Trial {
                 outcome: Outcome::Whole(outcome),
                 broken,
                 cause,
+                marks: Marks::default(),
                 coverage: world.coverage,
             }
         }
@@ -151,6 +159,25 @@ pub struct Sums {
     pub variations: u64,
 }
 
+/// How many runs hit each mark. It is stored by their names, so a progress file outlives a mark.
+#[derive(Default, Serialize, Deserialize)]
+pub struct MarkCounts(BTreeMap<String, u64>);
+
+impl MarkCounts {
+    /// Counts one run. Afterward, every mark has an entry.
+    pub fn add(&mut self, marks: Marks) {
+        for mark in Mark::ALL {
+            *self.0.entry(mark.name().to_owned()).or_default() += u64::from(marks.has(*mark));
+        }
+    }
+
+    /// How many runs hit a mark.
+    #[must_use]
+    pub fn of(&self, mark: Mark) -> u64 {
+        self.0.get(mark.name()).copied().unwrap_or_default()
+    }
+}
+
 /// What a search has reached.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Search {
@@ -168,6 +195,8 @@ pub struct Search {
     #[serde(default)]
     pub slow: u64,
     pub coverage: Coverage,
+    #[serde(default)]
+    pub marks: MarkCounts,
     /// Scenarios that reached something new, each with the seed that it stems from and the variations left to it.
     promising: VecDeque<(u64, Scenario, u64)>,
 }
@@ -196,6 +225,7 @@ impl Search {
         } else {
             sums.variations += 1;
         }
+        self.marks.add(trial.marks);
         if self.coverage.add(std::mem::take(&mut trial.coverage)) {
             self.prefer(seed, trial.scenario.clone());
         }

@@ -49,6 +49,7 @@ use last_decision::LastDecision;
 use optimistic_verifier::OptimisticConfirmationVerifier;
 use progress_map::ProgressMap;
 use std::{sync::Arc, time::Duration};
+use sundog_marks::Mark;
 use sundog_types::{Effects, Hash, Machine, Now, Pubkey, Slot, schedule::LEADER_WINDOW_SLOTS, sign::Sign};
 use voting::Voting;
 
@@ -209,7 +210,9 @@ impl Consensus {
     /// Our latest block on the fork that we build on, if it has not propagated and is due for a retransmit
     /// (protocol/tower.md#propagation). The block then counts as sent.
     pub fn resend(&mut self, now: Now) -> Option<Slot> {
-        self.progress.poll_retransmit(now, self.reset_block().0)
+        let slot = self.progress.poll_retransmit(now, self.reset_block().0)?;
+        Mark::BlockResent.hit();
+        Some(slot)
     }
 
     /// The duplicate-confirmed version of a slot: its bank hash, and its block ID if enough votes agree on one.
@@ -249,6 +252,12 @@ impl Consensus {
         }
 
         let block_id = self.commitment.block_id_with_leader((slot, hash), leader, stored_id);
+        if block_id.is_some() {
+            Mark::StrandedNodeInfersBlockId.hit();
+            if !self.is_stranded_below(slot) {
+                Mark::StrandedByHalt.hit();
+            }
+        }
         Some((hash, block_id))
     }
 

@@ -3,7 +3,7 @@
 //! A *super refresh* is a new vote for the tip of our own fork. We cast one if we cannot leave that fork, and our last
 //! vote can no longer land.
 //!
-//! Every function here is pure. [`select_vote_and_reset_forks`] is the entry point, and the rules follow in its order.
+//! No function here changes any state. [`select_vote_and_reset_forks`] is the entry point, and the rules follow in its order.
 
 use super::progress_map::{LastVote, ProgressMap};
 use super::{config::Checks, duplicate_slots::PurgedVote, fork_stats::ForkStats};
@@ -12,6 +12,7 @@ use crate::switch::{self, Switch};
 use crate::{Abstain, Decision, Reset, Tower, Verdict};
 use crate::{fork_choice::BlockKey, vote_history::VoteHistory};
 use std::{cell::LazyCell, cmp::Reverse};
+use sundog_marks::Mark;
 use sundog_types::{Hash, Pubkey, Slot};
 
 /// Everything that the rules may read.
@@ -54,6 +55,11 @@ pub(super) fn select_vote_and_reset_forks(view: &View<'_>) -> Selection {
     }));
     let switch = binding_vote.map_or(Switch::SameFork, |vote| check_switch(view, vote, heaviest.0));
     let (build_on, reset) = select_reset_fork(view, binding_vote, heaviest, switch);
+    match reset {
+        Reset::OwnFork if last_vote.is_none() => Mark::TemporaryNodeKeepsFork.hit(),
+        Reset::Purged | Reset::OtherVersion => Mark::LosingDuplicateLeft.hit(),
+        _ => {}
+    }
 
     let is_super_refresh = last_vote.is_some_and(|vote| needs_super_refresh(view, vote, build_on.0, reset));
     let candidate = if is_super_refresh { build_on.0 } else { heaviest.0 };
@@ -281,7 +287,8 @@ fn check_vote(view: &View<'_>, slot: Slot, stats: &ForkStats, switch: Switch) ->
     if checks.threshold {
         tower.supported(slot, |voted| stats.voted_stake(voted), stats.total_stake)?;
         if view.keeps_lockouts_short {
-            tower.supported_early(slot, |voted| stats.voted_stake(voted), stats.total_stake)?;
+            let support = tower.supported_early(slot, |voted| stats.voted_stake(voted), stats.total_stake);
+            support.inspect_err(|_| Mark::EarlyThresholdRefused.hit())?;
         }
     }
 

@@ -38,6 +38,7 @@ use std::{net::SocketAddr, sync::Arc};
 use sundog_gossip::{Contact, Gossip, GossipConfig, KnownPeer, PacketLimits, table::Limits};
 use sundog_gulfstream::{Gulfstream, GulfstreamConfig, TpuPeers, TpuRules};
 use sundog_ledger::{Ledger, LedgerError, Restarts, SingleShreds, SlotMeta};
+use sundog_marks::Mark;
 use sundog_poh::RecorderConfig;
 use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
 use sundog_turbine::{
@@ -321,6 +322,7 @@ impl Boot {
         let Some(inherited) = successor.inherit(others, &root, &restarts) else {
             return Ok(None);
         };
+        Mark::TowerInherited.hit();
         self.tower = Some(inherited.bytes);
         Ok(Some(inherited.identity))
     }

@@ -13,6 +13,7 @@ use crate::{
 };
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
+use sundog_marks::Mark;
 use sundog_turbine::{
     Turbine,
     sync::{self, ChainState, Progress},
@@ -196,6 +197,9 @@ impl CatchUp {
         let Some(lowest) = self.stranded else { return false };
         let (since, root_then) = self.stranded_at;
         let is_stalled = root == root_then && now.since(since) >= STALLED_SLOTS * slot_time;
+        if is_stalled && highest_seen < lowest {
+            Mark::StrandedWithoutVotes.hit();
+        }
         highest_seen >= lowest || is_stalled
     }
 

@@ -1,13 +1,13 @@
 //! The things that can happen to a cluster in a stress run.
 
 use crate::world::heavy_call::HeavyCall;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use sundog_faults::{Fault, NodeFault, Withheld};
 
 /// Something that must not stop the chain.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Disruption {
     /// A node's RPC receives `count` equal calls at once.
     Burst { host: usize, count: u32, call: HeavyCall },
@@ -58,7 +58,7 @@ pub enum Disruption {
     /// This much stake is delegated to a validator, and deactivated at the end.
     Delegation { host: usize, sol: u64 },
     /// A cheat requests the feature gate with this name. Such a chain starts with the lowest rent.
-    Gate { name: &'static str },
+    Gate { name: String },
 }
 
 impl Disruption {

@@ -181,7 +181,7 @@ impl<'a> EpisodeRunner<'a> {
             Disruption::Delegation { host, sol } => {
                 client.send_instructions(world, self.plan.healthy_host(), &delegation::delegate(world, host, sol));
             }
-            Disruption::Gate { name } => gates::request(world, self.plan.healthy_host(), name),
+            Disruption::Gate { ref name } => gates::request(world, self.plan.healthy_host(), name),
             Disruption::Partition { .. } | Disruption::Loss { .. } | Disruption::Cut { .. } => {}
             Disruption::Fault { .. }
             | Disruption::LateStart { .. }

@@ -8,6 +8,7 @@
 
 mod all_faults;
 mod byzantine;
+mod check;
 mod client;
 mod delay;
 mod delegation;

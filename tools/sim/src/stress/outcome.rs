@@ -3,6 +3,7 @@
 use crate::votes::Cause;
 use serde::Serialize;
 use std::{collections::BTreeMap, fmt};
+use sundog_marks::Marks;
 
 /// What load and slow hosts must not break. `tools/sim/README.md` has the limits of each rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -76,6 +77,7 @@ impl fmt::Display for Finding {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct StressOutcome {
     pub seed: u64,
+    pub network_seed: u64,
     /// The slots that were rooted since the disruptions began, and how many of them have no block.
     pub slots: u64,
     pub skipped: u64,
@@ -94,4 +96,6 @@ pub struct StressOutcome {
     pub minority_excess_ms: u64,
     /// The rare paths of the run's protocol, and whether it reached each.
     pub paths: BTreeMap<String, bool>,
+    /// The rare branches that any node took.
+    pub marks: Marks,
 }

@@ -4,8 +4,9 @@ use super::disruption::Disruption;
 use crate::world::heavy_call::HeavyCall;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, time::Duration};
+use sundog_marks::Mark;
 use sundog_types::{
     compact::{CompactCollect, CompactSort},
     cost::UNITS_MAX,
@@ -19,11 +20,16 @@ pub(super) const BUNDLED_CALLS: u32 = 4;
 /// Epochs of this length keep the end of the leader schedule out of a run's reach.
 const LONG_EPOCH_SLOTS: u64 = 8_192;
 
-/// What a run consists of.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+/// What a run consists of. A file may leave out whatever is as in [`Self::calm`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct Plan {
     /// Seeds the network, the keys and the stalls.
     pub seed: u64,
+    /// Varies the network's delays and the jobs' times. The keys, the leader schedule and the stalls stay the same.
+    pub network_seed: u64,
+    /// The rare branches that the plan was written to reach. A drawn plan has none.
+    pub marks: Vec<Mark>,
     /// Whether the cluster runs Alpenglow instead of Tower BFT.
     pub alpenglow: bool,
     /// Whether it has instant slots.
@@ -46,11 +52,18 @@ pub struct Plan {
 }
 
 /// A disruption and its time. Both numbers count slot lengths, which a slow chain takes more of than it makes slots.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Episode {
     pub start: u32,
     pub length: u32,
     pub trouble: Disruption,
+}
+
+impl Default for Plan {
+    fn default() -> Self {
+        Self::calm(0)
+    }
 }
 
 impl Plan {
@@ -59,6 +72,8 @@ impl Plan {
     pub fn calm(seed: u64) -> Self {
         Self {
             seed,
+            network_seed: 0,
+            marks: Vec::new(),
             alpenglow: false,
             instant: false,
             stakes: vec![1_000, 600, 400],
@@ -113,6 +128,15 @@ impl Plan {
     #[must_use]
     pub fn disruption_names(&self) -> BTreeSet<&'static str> {
         self.disruptions().map(Disruption::name).collect_set()
+    }
+
+    /// The same plan on another network.
+    #[must_use]
+    pub fn with_network_seed(&self, network_seed: u64) -> Self {
+        Self {
+            network_seed,
+            ..self.clone()
+        }
     }
 
     /// The same plan with only the episodes at these indexes.

@@ -41,14 +41,20 @@ const SKIPPED_PERCENT_MAX: u64 = 10;
 /// Runs a plan, and checks the rules.
 #[must_use]
 pub fn run(plan: &Plan) -> StressOutcome {
-    panic::catch_unwind(|| Run::start(plan).play()).unwrap_or_else(|panic| {
+    let (played, marks) = sundog_marks::collect(|| panic::catch_unwind(|| Run::start(plan).play()));
+    let outcome = played.unwrap_or_else(|panic| {
         let finding = Finding::new(Rule::Safety, format!("a panic: {}", panic_message(&*panic)));
         StressOutcome {
-            seed: plan.seed,
             violations: vec![finding],
             ..StressOutcome::default()
         }
-    })
+    });
+    StressOutcome {
+        seed: plan.seed,
+        network_seed: plan.network_seed,
+        marks,
+        ..outcome
+    }
 }
 
 /// The cluster of a plan at time zero. Twins and joining nodes are powered off.
@@ -56,6 +62,7 @@ fn new_world(plan: &Plan) -> World {
     let slot = Duration::from_millis(plan.slot_ms);
     let config = WorldConfig {
         seed: plan.seed,
+        network_seed: plan.network_seed,
         stakes: plan.stakes.clone(),
         slot,
         slots_per_epoch: plan.slots_per_epoch,
@@ -371,7 +378,6 @@ impl<'a> Run<'a> {
             reached.note("votes split by the minority", delay.has_split);
         }
         StressOutcome {
-            seed: plan.seed,
             slots,
             skipped,
             accepted: client.accepted,
@@ -382,6 +388,7 @@ impl<'a> Run<'a> {
             history: world.history().to_string(),
             minority_excess_ms: delay.worst_excess.as_millis() as u64,
             paths: reached.finish(&world),
+            ..StressOutcome::default()
         }
     }
 }

@@ -62,7 +62,7 @@ impl VotesWorld {
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
             let straight = leaders.contains(&self.hosts[to].validator);
             let hops = if straight { 1 } else { GOSSIP_HOPS };
-            if !self.loses() {
+            if !self.engine.loses(host, to) {
                 self.send(host, to, hops, Message::Vote(Arc::clone(&cast_vote)));
             }
         }

@@ -150,7 +150,7 @@ impl VotesWorld {
             return;
         };
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
-            if !self.loses() {
+            if !self.engine.loses(host, to) {
                 self.send(host, to, 1, Message::Blocks(vec![block]));
             }
         }

@@ -29,12 +29,12 @@ impl VotesWorld {
     fn fastest_path(&mut self, leader: usize, to: usize) -> Option<(Duration, usize)> {
         let relays = (0..self.hosts.len()).filter(|relay| *relay != leader);
         let path = |relay| {
-            if !self.reaches(leader, relay) || !self.reaches(relay, to) || self.loses() {
+            if !self.reaches(leader, relay) || !self.reaches(relay, to) || self.engine.loses(leader, relay) {
                 return None;
             }
-            let mut delay = self.engine.delay() + self.hosts[leader].slow;
+            let mut delay = self.engine.delay(leader, relay) + self.hosts[leader].slow;
             if relay != to {
-                delay += self.engine.delay() + self.hosts[relay].slow;
+                delay += self.engine.delay(relay, to) + self.hosts[relay].slow;
             }
             Some((delay, relay))
         };

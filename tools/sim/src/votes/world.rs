@@ -321,18 +321,13 @@ impl VotesWorld {
 
     /// Sends a message over several hops. Whether it arrives is decided when it does.
     pub(super) fn send(&mut self, from: usize, to: usize, hops: u32, message: Message) {
-        let delay = self.engine.delay() * hops + self.hosts[from].slow;
+        let delay = self.engine.delay(from, to) * hops + self.hosts[from].slow;
         self.engine.push(delay, to, Event::Message(from, message));
     }
 
     /// Adds to the history.
     pub(super) fn note(&mut self, host: usize, what: u64) {
         self.engine.add_to_history([host as u64, what], &[]);
-    }
-
-    /// Whether the network loses a message that is not sent again.
-    pub(super) fn loses(&mut self) -> bool {
-        self.engine.network.loses(&mut self.rng)
     }
 
     fn begin_slot(&mut self, slot: u64) {
@@ -436,7 +431,7 @@ impl VotesWorld {
         }
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
             let block = other.filter(|_| self.rng.gen_bool(0.5)).unwrap_or(first);
-            if !self.loses() {
+            if !self.engine.loses(host, to) {
                 self.send(host, to, 1, Message::Blocks(vec![block]));
             }
         }

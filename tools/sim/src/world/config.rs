@@ -16,6 +16,8 @@ pub(super) const TICKS_PER_SLOT: u32 = 64;
 pub struct WorldConfig {
     /// Seeds everything that the other settings leave open.
     pub seed: u64,
+    /// Varies the delays, losses and job times of a seed, but not its keys and leader schedule.
+    pub network_seed: u64,
     /// Stake of each node, in SOL. A node with 0 follows the chain without voting.
     pub stakes: Vec<u64>,
     /// Length of an epoch.
@@ -46,6 +48,7 @@ impl Default for WorldConfig {
     fn default() -> Self {
         Self {
             seed: 0,
+            network_seed: 0,
             stakes: vec![1_000, 600, 400],
             slots_per_epoch: 8_192,
             leaders_ahead: None,

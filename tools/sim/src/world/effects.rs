@@ -121,7 +121,7 @@ impl Play for World {
                         self.hosts[host].process.failure = Some("storage: a write failed (no storage space)".into());
                         return self.kill(host);
                     }
-                    match self.hosts[host].write(now, effect, &mut self.rng) {
+                    match self.hosts[host].write(now, effect, self.engine.streams.host(host)) {
                         WriteOutcome::Buffered => {}
                         WriteOutcome::Flushing(delay, event) => self.engine.push(delay, host, *event),
                         WriteOutcome::PowerCut => return self.kill(host),
@@ -163,7 +163,7 @@ impl World {
             sets.iter().for_each(|set| self.known_shreds.insert(set));
         }
 
-        let base = workers::draw_duration(&done, &self.config, &mut self.rng);
+        let base = workers::draw_duration(&done, &self.config, self.engine.streams.host(host));
         let cpu = &mut self.hosts[host].cpu;
         let time = cpu.time(&done, base);
         let duration = cpu.with_overload(self.engine.now(), time);
@@ -273,9 +273,9 @@ impl World {
 
     /// Sends a datagram. Each copy that arrives becomes an `input` of the receiver.
     fn send(&mut self, path: Path, bytes: Bytes, input: impl Fn(Bytes) -> Input) {
-        let delays = self
-            .faults
-            .datagram_delays(path, bytes.len(), self.engine.now(), &mut self.rng);
+        let now = self.engine.now();
+        let stream = self.engine.streams.link(path.from, path.to);
+        let delays = self.faults.datagram_delays(path, bytes.len(), now, stream);
         for delay in delays.into_iter().flatten() {
             self.engine
                 .send_late(delay, path.from, path.to, Event::Input(input(bytes.clone())));
@@ -303,8 +303,9 @@ impl World {
         }
 
         let path = Path { from, to, flow };
-        if let Some(extra) = self.faults.delay(path, bytes, self.engine.now(), &mut self.rng) {
-            let one_way = extra + self.engine.delay();
+        let now = self.engine.now();
+        if let Some(extra) = self.faults.delay(path, bytes, now, self.engine.streams.link(from, to)) {
+            let one_way = extra + self.engine.delay(from, to);
             let delay = one_way + self.resend_time(path, 2 * one_way);
             let source = Source::Forwarded(self.hosts[from].identity.pubkey());
             self.deliver(to, delay, input(source));
@@ -317,7 +318,7 @@ impl World {
         let loss = self.faults.of(path).map_or(0.0, |faults| faults.loss_percent / 100.0);
         let mut time = Duration::ZERO;
         // `can_connect` has ruled out a path that loses everything.
-        while loss > 0.0 && self.rng.gen_bool(loss) {
+        while loss > 0.0 && self.engine.streams.link(path.from, path.to).gen_bool(loss) {
             time += round_trip * 9 / 8;
         }
         time
@@ -327,16 +328,17 @@ impl World {
     fn sync(&mut self, host: usize, effect: sundog_turbine::sync::Effect) {
         use sundog_turbine::sync::{Effect, Input::DialFailed, Input::Opened};
 
-        let delay = self.engine.delay();
-        let due = self.engine.now().after(delay);
         match effect {
             Effect::Dial { peer, address } => {
                 let listens = |to: usize| self.hosts[to].is_up() && self.hosts[to].identity.pubkey() == peer;
                 let accepts = |to: usize| listens(to) && self.can_connect(host, to, Flow::Sync);
                 let Some((to, _)) = self.resolve(address).filter(|(to, _)| accepts(*to)) else {
+                    let delay = self.engine.network.delay(self.engine.streams.host(host));
                     return self.deliver(host, delay, Input::Sync(DialFailed { peer, address }));
                 };
 
+                let delay = self.engine.delay(host, to);
+                let due = self.engine.now().after(delay);
                 let [client_end, server_end] = self.sync_links.open(host, to, due);
                 self.deliver(
                     host,
@@ -367,7 +369,7 @@ impl World {
                 let Some(frame) = fault.map_or(Some(frame.clone()), |fault| fault.tamper(frame)) else {
                     return;
                 };
-                self.sync_links.send(link, frame, due, &mut self.engine);
+                self.sync_links.send(link, frame, &mut self.engine);
             }
             Effect::Close { link } => self.sync_links.close(link, &mut self.engine),
             _ => {}

@@ -2,8 +2,8 @@
 //!
 //! These come on top of the engine's ordinary delay and loss. The engine also enforces partitions.
 
+use crate::streams::Stream;
 use rand::Rng as _;
-use rand_chacha::ChaCha8Rng;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_faults::{Flow, LinkFaults, Network, Region};
 use sundog_types::Now;
@@ -56,7 +56,7 @@ impl ActiveFaults {
     }
 
     /// Draws the extra delay of a datagram and of its duplicate. Each is `None` if that copy does not arrive.
-    pub(super) fn datagram_delays(&mut self, path: Path, bytes: usize, now: Now, rng: &mut ChaCha8Rng) -> Delays {
+    pub(super) fn datagram_delays(&mut self, path: Path, bytes: usize, now: Now, rng: &mut Stream) -> Delays {
         let Some(fault) = self.of(path) else {
             return [Some(Duration::ZERO), None];
         };
@@ -75,7 +75,7 @@ impl ActiveFaults {
     }
 
     /// Draws the extra delay of this many bytes. Returns `None` if the path is rate-limited and its queue is full.
-    pub(super) fn delay(&mut self, path: Path, bytes: usize, now: Now, rng: &mut ChaCha8Rng) -> Option<Duration> {
+    pub(super) fn delay(&mut self, path: Path, bytes: usize, now: Now, rng: &mut Stream) -> Option<Duration> {
         let Some(fault) = self.of(path) else {
             return Some(Duration::ZERO);
         };

@@ -21,7 +21,8 @@ const DATA_OFFSET: i16 = 16;
 const OVERHEAD_UNITS: u32 = 400;
 
 /// A call of a program that [`Setup::heavy_programs`](crate::Setup::heavy_programs) adds to the genesis.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct HeavyCall {
     /// The compute units that it uses, to within a few hundred.
     pub units: u32,

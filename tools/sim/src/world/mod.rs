@@ -67,8 +67,6 @@ pub struct World {
     /// The consensus decisions that the nodes have reached.
     pub coverage: Coverage,
 
-    /// All parts draw from this generator, so the order of their draws is part of a seed's history.
-    pub(crate) rng: ChaCha8Rng,
     pub(crate) checkers: Checkers,
     faults: ActiveFaults,
     backlogs: Backlogs,
@@ -99,15 +97,17 @@ impl World {
         let genesis = Arc::new(genesis::build(&config, setup, &hosts));
         let cheat_authority = setup.cheatcodes.then(|| Self::faucet(config.seed).pubkey());
 
+        let mut engine = Engine::new(start, config.seed, config.network, Duration::ZERO);
+        engine.streams.network_seed = config.network_seed;
+
         let mut world = Self {
-            engine: Engine::new(start, config.seed, config.network, Duration::ZERO),
+            engine,
             checkers: Checkers::new(&config, setup, &hosts, &genesis),
             work: Work::new(setup.alpenglow.unwrap_or_default(), cheat_authority),
             faults: ActiveFaults::new(config.regions.clone()),
             config,
             hosts,
             genesis,
-            rng,
             wire: Wire::default(),
             coverage: Coverage::default(),
             backlogs: Backlogs::default(),
@@ -140,7 +140,8 @@ impl World {
     /// If the node refuses to start.
     pub fn try_start(&mut self, host: usize) -> Result<(), BootError> {
         let now = self.engine.now();
-        let mut boot = self.hosts[host].prepare_boot(Arc::clone(&self.genesis), self.rng.r#gen(), now);
+        let seed = self.engine.streams.host(host).r#gen();
+        let mut boot = self.hosts[host].prepare_boot(Arc::clone(&self.genesis), seed, now);
         boot.fanout = self.config.fanout;
         boot.addresses = Port::advertised(self.locations.of(host));
 

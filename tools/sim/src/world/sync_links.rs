@@ -50,9 +50,10 @@ impl SyncLinks {
         [client_id, server_id]
     }
 
-    /// Sends a frame to the other end. It arrives at `due`, unless an earlier frame holds it up.
-    pub(super) fn send(&mut self, link: LinkId, bytes: Bytes, due: Now, engine: &mut Engine<Event>) {
+    /// Sends a frame to the other end. It never overtakes an earlier one.
+    pub(super) fn send(&mut self, link: LinkId, bytes: Bytes, engine: &mut Engine<Event>) {
         let Some(end) = self.ends.get_mut(&link) else { return };
+        let due = engine.now().after(engine.delay(end.host, end.remote_host));
         end.last_arrival = end.last_arrival.max(due);
         deliver(
             engine,
@@ -67,10 +68,10 @@ impl SyncLinks {
 
     /// Closes a connection. Both nodes learn of it once the frames from this end have arrived.
     pub(super) fn close(&mut self, link: LinkId, engine: &mut Engine<Event>) {
-        let due = engine.now().after(engine.delay());
         let Some(end) = self.ends.remove(&link) else { return };
         self.ends.remove(&end.remote_id);
 
+        let due = engine.now().after(engine.delay(end.host, end.remote_host));
         let arrival = end.last_arrival.max(due);
         deliver(engine, arrival, end.remote_host, Input::Closed { link: end.remote_id });
         deliver(engine, arrival, end.host, Input::Closed { link });

@@ -1,9 +1,8 @@
 //! Stands in for the nodes' worker pools. A job runs at once, and its result arrives after a random virtual time.
 
 use super::config::WorldConfig;
-use crate::work::Work;
+use crate::{streams::Stream, work::Work};
 use rand::Rng as _;
-use rand_chacha::ChaCha8Rng;
 use std::time::Duration;
 use sundog_node::{Done, Job};
 use sundog_turbine::Input::{Recovered, Verified};
@@ -29,7 +28,7 @@ pub(super) fn run(job: Job, work: &mut Work) -> Done {
 }
 
 /// Draws how long a finished job took apart from its programs: a random time, plus a fixed time for each transaction.
-pub(super) fn draw_duration(done: &Done, config: &WorldConfig, rng: &mut ChaCha8Rng) -> Duration {
+pub(super) fn draw_duration(done: &Done, config: &WorldConfig, rng: &mut Stream) -> Duration {
     let transactions = match done {
         Done::Executed { transactions, .. } => transactions.len(),
         Done::Replayed(replayed) => replayed.committed.len(),

@@ -21,6 +21,7 @@ mod ports;
 pub use ports::{OurBlock, RepairAction, SlotStates, SyncVerdict};
 
 use std::time::Duration;
+use sundog_marks::Mark;
 use sundog_types::bounded::{BoundedMap, Evict};
 use sundog_types::{Hash, Now, Slot};
 
@@ -218,6 +219,9 @@ impl DuplicateRepair {
             return None;
         }
 
+        if slot < voted {
+            Mark::WrongAncestorTraced.hit();
+        }
         if let Some(repair) = self.slots.get_or_insert_with(slot, SlotRepair::default) {
             repair.traced = Some(Trace { block_id, voted });
         }
@@ -318,6 +322,7 @@ impl DuplicateRepair {
             if has_arrived || ours.bank_hash.is_some() {
                 repair.in_progress = None;
             } else if now.since(pending.started_at) >= REPAIR_TIMEOUT {
+                Mark::ReplacementTimedOut.hit();
                 repair.in_progress = None;
                 repair.timed_out_at = Some(now);
                 repair.unavailable.extend(pending.block_id);

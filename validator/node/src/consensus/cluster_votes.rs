@@ -7,6 +7,7 @@
 use super::chain_view::ChainView;
 use crate::replay::bank_forks::BankForks;
 use std::{collections::BTreeMap, time::Duration};
+use sundog_marks::Mark;
 use sundog_types::{
     Epoch, Now, Pubkey, Slot, StakeThreshold,
     schedule::{LEADER_WINDOW_SLOTS, Leaders},
@@ -111,6 +112,9 @@ impl ClusterVotes {
     /// attribute the new identity's votes, but it can still verify certificates.
     fn proven_tip(&self, forks: &BankForks) -> Slot {
         let voted = self.reached_by(StakeThreshold::OverOneThird, forks).unwrap_or_default();
+        if self.finalized > voted.max(forks.highest()).saturating_add(BEHIND_SLOTS) {
+            Mark::CertificateLeadsSync.hit();
+        }
         voted.max(self.finalized)
     }
 
@@ -120,7 +124,10 @@ impl ClusterVotes {
     pub(crate) fn sync_target(&self, forks: &BankForks, leaders: &Leaders) -> Slot {
         let proven = self.proven_tip(forks);
         match self.claimed {
-            Some(claim) if claim.slot >= leaders.known_end() => claim.slot.max(proven),
+            Some(claim) if claim.slot >= leaders.known_end() && claim.slot > proven => {
+                Mark::ClaimLeadsSync.hit();
+                claim.slot
+            }
             _ => proven,
         }
     }
@@ -171,11 +178,15 @@ impl ClusterVotes {
         if chain.config.voter.is_some() || chain.producer.last_begun().is_some() {
             return false;
         }
-        let Some(first_voted) = self.first_voted else {
-            return true;
-        };
-        slot <= first_voted.saturating_add(UNVOTED_SLOTS)
-            || self.reached_by(StakeThreshold::OverOneThird, chain.forks) >= Some(slot)
+
+        let is_new = self.first_voted.is_some_and(|first_voted| {
+            slot > first_voted.saturating_add(UNVOTED_SLOTS)
+                && self.reached_by(StakeThreshold::OverOneThird, chain.forks) < Some(slot)
+        });
+        if !is_new {
+            Mark::TemporaryNodeSkipsOldSlot.hit();
+        }
+        !is_new
     }
 
     /// Sets `first_voted` once enough stake was heard, and checks whether the gap to the cluster is still shrinking.

@@ -6,6 +6,7 @@
 
 use crate::slot_clock::lap::MISSING_SLOTS_MAX;
 use std::collections::VecDeque;
+use sundog_marks::Mark;
 use sundog_poh::Chain;
 use sundog_types::{Hash, TickHeight, entry::Entry, schedule::LEADER_WINDOW_SLOTS};
 
@@ -79,6 +80,7 @@ impl TickQueue {
             return None;
         }
 
+        Mark::LateBatchRecorded.hit();
         self.last_hash = entry_hash(self.last_hash, mixin);
         self.has_late_batch = true;
         tick.num_hashes = num_hashes;

@@ -40,6 +40,7 @@ pub(crate) use time_model::Work;
 
 use replay_debt::ReplayDebt;
 use std::time::Duration;
+use sundog_marks::Mark;
 use sundog_types::{Now, Slot};
 use time_model::TimeModel;
 
@@ -148,6 +149,7 @@ impl Scheduler {
     pub(crate) fn budget(&self, now: Now, queue: Queue, confirmed: Slot) -> Result<Budget<'_>, Wait> {
         let SlotPlan { parent, ends, length } = self.slot;
         if self.debt.is_too_high(now, confirmed, parent, length) {
+            Mark::FollowersBehind.hit();
             return Err(Wait::Followers);
         }
 

@@ -1,13 +1,18 @@
 //! `sundog sim stress`.
 
 use super::seeds::{SeedArgs, print_counts};
-use anyhow::{bail, ensure};
+use anyhow::{anyhow, bail, ensure};
 use clap::Args;
 use serde::Serialize;
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeMap, ops::Range, path::PathBuf};
 use sundog_faults::notation::listed;
+use sundog_marks::Mark;
 use sundog_reports::queries::text::counted;
-use sundog_sim::stress::{self, Disruption, Plan, StressOutcome};
+use sundog_sim::{
+    search::MarkCounts,
+    stress::{self, Disruption, Plan, StressOutcome},
+};
+use sundog_storage::files;
 use sundog_terminal::{say, say_json};
 
 /// Arguments of `sundog sim stress`.
@@ -32,22 +37,61 @@ pub(crate) struct StressArgs {
     /// Keep only these episodes of the seed's plan, such as 0,3. They count from 0, in the printed order.
     #[arg(long, value_name = "INDEXES", value_delimiter = ',', num_args = 0.., conflicts_with = "seeds")]
     episodes: Option<Vec<usize>>,
+    /// Run the plan in this TOML file. --seed and --seeds then vary only the network's delays and the jobs' times.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["alpenglow", "instant", "all_faults"])]
+    plan: Option<PathBuf>,
+    /// Write the plan to this new file, for --plan.
+    #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
+    out: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
     json: bool,
 }
 
-impl StressArgs {
-    fn plan(&self, seed: u64) -> Plan {
-        if self.all_faults {
-            return stress::draw_all_faults(seed, self.alpenglow);
+/// Where the plan of each seed comes from.
+enum Plans {
+    Plain { alpenglow: bool, instant: bool },
+    AllFaults { alpenglow: bool },
+    File(Box<Plan>),
+}
+
+impl Plans {
+    fn of(args: &StressArgs) -> anyhow::Result<Self> {
+        let &StressArgs { alpenglow, instant, .. } = args;
+        if let Some(path) = &args.plan {
+            let plan = files::read_text(path)?.toml::<Plan>();
+            let checked = plan.and_then(|plan| plan.check().map(|()| plan));
+            let plan = checked.map_err(|why| anyhow!("{} is not a valid plan: {why}", path.display()))?;
+            Ok(Self::File(Box::new(plan)))
+        } else if args.all_faults {
+            Ok(Self::AllFaults { alpenglow })
+        } else {
+            Ok(Self::Plain { alpenglow, instant })
         }
-        let mut plan = Plan::draw(seed);
-        plan.alpenglow = self.alpenglow;
-        plan.instant = self.instant;
-        plan
     }
 
+    fn plan(&self, seed: u64) -> Plan {
+        match *self {
+            Self::Plain { alpenglow, instant } => Plan {
+                alpenglow,
+                instant,
+                ..Plan::draw(seed)
+            },
+            Self::AllFaults { alpenglow } => stress::draw_all_faults(seed, alpenglow),
+            Self::File(ref plan) => plan.with_network_seed(seed),
+        }
+    }
+
+    /// The seed for which [`Self::plan`] gave this outcome's plan.
+    const fn seed_of(&self, outcome: &StressOutcome) -> u64 {
+        match self {
+            Self::Plain { .. } | Self::AllFaults { .. } => outcome.seed,
+            Self::File(_) => outcome.network_seed,
+        }
+    }
+}
+
+impl StressArgs {
     /// The command that runs some seeds with these options.
     fn command(&self, seeds: &str) -> String {
         let flags = [
@@ -56,7 +100,10 @@ impl StressArgs {
             (self.instant, " --instant"),
         ];
         let flags = String::from_iter(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag));
-        format!("sundog sim stress {seeds}{flags}")
+        match &self.plan {
+            Some(path) => format!("sundog sim stress {seeds} --plan {}", path.display()),
+            None => format!("sundog sim stress {seeds}{flags}"),
+        }
     }
 }
 
@@ -73,6 +120,7 @@ struct Totals {
     /// How many seeds had each kind of fault, and how many reached each rare path.
     faults: BTreeMap<&'static str, u64>,
     paths: BTreeMap<String, u64>,
+    marks: MarkCounts,
     minority_excess_ms: u64,
     /// The episodes that the first failure needs.
     shrunk_episodes: Option<Vec<usize>>,
@@ -87,6 +135,7 @@ impl Totals {
         for (path, is_reached) in &outcome.paths {
             *self.paths.entry(path.clone()).or_default() += u64::from(*is_reached);
         }
+        self.marks.add(outcome.marks);
         self.minority_excess_ms = self.minority_excess_ms.max(outcome.minority_excess_ms);
 
         self.seeds += 1;
@@ -100,12 +149,11 @@ impl Totals {
         }
     }
 
-    fn print(&self) {
+    fn print(&self, plans: &Plans) {
         for failure in &self.failures {
-            failure
-                .violations
-                .iter()
-                .for_each(|finding| say(format_args!("seed {} {finding}", failure.seed)));
+            for finding in &failure.violations {
+                say(format_args!("seed {} {finding}", plans.seed_of(failure)));
+            }
         }
         let Self {
             slots,
@@ -121,12 +169,17 @@ impl Totals {
         ));
     }
 
+    fn print_marks(&self, marks: &[Mark]) {
+        print_counts("marks", marks.iter().map(|mark| (mark.name(), self.marks.of(*mark))));
+    }
+
     fn print_reach(&self) {
         print_counts("faults", self.faults.iter().map(|(fault, seeds)| (*fault, *seeds)));
         print_counts(
             "rare paths",
             self.paths.iter().map(|(path, seeds)| (path.as_str(), *seeds)),
         );
+        self.print_marks(Mark::ALL);
         let excess = self.minority_excess_ms;
         say(format_args!(
             "a minority delayed a confirmation by at most {excess} ms more than its death could"
@@ -136,15 +189,16 @@ impl Totals {
 
 pub(crate) fn run(args: &StressArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off");
+    let plans = Plans::of(args)?;
     args.seeds.run(
         |seeds| args.command(seeds),
-        || run_one(args),
-        |seeds| search(args, seeds),
+        || run_one(args, &plans),
+        |seeds| search(args, &plans, seeds),
     )
 }
 
-fn run_one(args: &StressArgs) -> anyhow::Result<()> {
-    let mut plan = args.plan(args.seeds.seed);
+fn run_one(args: &StressArgs, plans: &Plans) -> anyhow::Result<()> {
+    let mut plan = plans.plan(args.seeds.seed);
     if let Some(indexes) = &args.episodes {
         let count = plan.episodes.len();
         if let Some(index) = indexes.iter().find(|index| **index >= count) {
@@ -154,6 +208,10 @@ fn run_one(args: &StressArgs) -> anyhow::Result<()> {
             );
         }
         plan = plan.with_episodes(indexes);
+    }
+    if let Some(path) = &args.out {
+        ensure!(!path.exists(), "{} exists; choose another name", path.display());
+        files::write_whole(path, toml::to_string(&plan)?.as_bytes())?;
     }
     if !args.json {
         say(&plan);
@@ -165,7 +223,8 @@ fn run_one(args: &StressArgs) -> anyhow::Result<()> {
     } else {
         let mut totals = Totals::default();
         totals.add(&plan, outcome.clone());
-        totals.print();
+        totals.print(plans);
+        totals.print_marks(&Vec::from_iter(outcome.marks.iter()));
         say(format_args!("history {}", outcome.history));
     }
     ensure!(
@@ -176,36 +235,38 @@ fn run_one(args: &StressArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn search(args: &StressArgs, seeds: &Range<u64>) -> anyhow::Result<()> {
+fn search(args: &StressArgs, plans: &Plans, seeds: &Range<u64>) -> anyhow::Result<()> {
     let mut totals = Totals::default();
     let add = |outcome: StressOutcome| {
         let has_failed = !outcome.violations.is_empty();
-        totals.add(&args.plan(outcome.seed), outcome);
+        totals.add(&plans.plan(plans.seed_of(&outcome)), outcome);
         has_failed
     };
-    let mut sweep = args.seeds.sweep(seeds, |seed| stress::run(&args.plan(seed)), add)?;
+    let mut sweep = args.seeds.sweep(seeds, |seed| stress::run(&plans.plan(seed)), add)?;
 
     // Whoever keeps going wants the list of seeds, and can shrink each of them afterward.
     if args.all_faults
         && !args.seeds.keep_going
         && let Some(first) = totals.failures.first()
     {
-        let plan = args.plan(first.seed);
+        let plan = plans.plan(first.seed);
         totals.shrunk_episodes = Some(stress::shrink(&plan, &first.violations[0], &|| sweep.goes_on()));
     }
     sweep.finish();
 
+    let required = plans.plan(seeds.start).marks;
     if args.json {
         say_json(&totals);
     } else {
-        totals.print();
+        totals.print(plans);
+        totals.print_marks(&required);
         if args.all_faults {
             totals.print_reach();
         }
     }
 
     let repeat = totals.failures.first().map(|first| {
-        let command = args.command(&format!("--seed {}", first.seed));
+        let command = args.command(&format!("--seed {}", plans.seed_of(first)));
         match &totals.shrunk_episodes {
             Some(episodes) => format!("{command} --episodes {}", listed(episodes))
                 .trim_end()
@@ -213,5 +274,12 @@ fn search(args: &StressArgs, seeds: &Range<u64>) -> anyhow::Result<()> {
             None => command,
         }
     });
-    sweep.verdict(repeat)
+    sweep.verdict(repeat)?;
+
+    // A shard runs only some of the seeds, and may get none.
+    let missed = required.iter().find(|mark| totals.marks.of(**mark) == 0);
+    match missed.filter(|_| totals.seeds > 0) {
+        Some(mark) => bail!("no seed hit the mark {}, so the plan does not reach its case", mark.name()),
+        None => Ok(()),
+    }
 }

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_reports::queries::text::counted;
 use sundog_sim::{
-    search::{Outcome, Search, Sums},
+    search::{MarkCounts, Outcome, Search, Sums},
     votes::checker::HaltCause,
 };
 
@@ -18,6 +18,7 @@ pub(super) struct Summary<'a> {
     slow: u64,
     branches: BTreeMap<String, bool>,
     paths: usize,
+    marks: &'a MarkCounts,
     /// Runs in which a rule was broken.
     broken: u64,
     first: Option<&'a Outcome>,
@@ -32,6 +33,7 @@ impl<'a> Summary<'a> {
             halted_over_a_third: search.halted_over_a_third,
             slow: search.slow,
             branches: search.coverage.branches(),
+            marks: &search.marks,
             paths: search.coverage.paths(),
             broken,
             first,

@@ -36,7 +36,7 @@ impl Draw {
     pub(super) fn gates(&mut self) {
         let ahead = self.shorten_epochs();
         let any = pick(&mut self.rng, &gates::requestable_gates());
-        let name = pick(&mut self.rng, &[gates::RAISES_RENT, gates::SHORTENS_SLOTS, any]);
+        let name = pick(&mut self.rng, &[gates::RAISES_RENT, gates::SHORTENS_SLOTS, any]).to_owned();
         let length = SHORT_EPOCH_SLOTS + (ahead + SHORT_EPOCH_SLOTS).max(3 * SHORT_EPOCH_SLOTS);
         self.plan
             .add(self.rng.gen_range(0..LATE.start), length, Disruption::Gate { name });

@@ -2,9 +2,8 @@
 //!
 //! The database and the tower file are not here. They are public fields of `Host`, so that tests can damage them.
 
-use crate::world::event::Event;
+use crate::{streams::Stream, world::event::Event};
 use rand::Rng as _;
-use rand_chacha::ChaCha8Rng;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
@@ -53,7 +52,7 @@ impl Disk {
     }
 
     /// Draws the time until a flush completes. On a slow disk, each flush takes `slowdown` longer and delays the next.
-    pub(super) fn draw_flush_time(&mut self, now: Now, slowdown: Duration, rng: &mut ChaCha8Rng) -> Duration {
+    pub(super) fn draw_flush_time(&mut self, now: Now, slowdown: Duration, rng: &mut Stream) -> Duration {
         self.busy_until = self.busy_until.max(now).after(slowdown);
         self.busy_until.since(now) + Duration::from_micros(rng.gen_range(FLUSH_US))
     }

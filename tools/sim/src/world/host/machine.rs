@@ -6,10 +6,10 @@
 use super::{Host, disk::WriteOutcome, hashing::Hashing};
 use crate::{
     fake_signatures::FakeRepairSigner,
+    streams::Stream,
     world::{config::Setup, event::Event},
 };
 use rand::Rng as _;
-use rand_chacha::ChaCha8Rng;
 use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
@@ -157,7 +157,7 @@ impl Host {
     }
 
     /// Carries out an effect that writes to the database or the tower file.
-    pub(crate) fn write(&mut self, now: Now, effect: Effect, rng: &mut ChaCha8Rng) -> WriteOutcome {
+    pub(crate) fn write(&mut self, now: Now, effect: Effect, rng: &mut Stream) -> WriteOutcome {
         // A write has an id if the node wants to know when it is durable.
         let (batch, id, tower) = match effect {
             Effect::Write { batch, durable } => (batch, durable, None),

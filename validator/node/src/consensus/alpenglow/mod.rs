@@ -30,6 +30,7 @@ use leader::Leader;
 use report::AlpenglowReport;
 use start::Startup;
 use std::{sync::Arc, time::Duration};
+use sundog_marks::Mark;
 use sundog_runtime::Bank;
 use sundog_types::{
     Epoch, Machine as _, Now, Pubkey, Slot, StakeThreshold,
@@ -365,6 +366,8 @@ impl Alpenglow {
     fn move_tip(&mut self, slot: Slot, chain: &ChainView<'_>) {
         if slot > self.tip(chain) {
             self.tip = slot;
+        } else if slot < self.tip {
+            Mark::OldBlockLeavesTip.hit();
         }
     }
 
@@ -441,6 +444,7 @@ fn backoff(slot: Slot, finalized: Slot, chain: &ChainView<'_>) -> Duration {
         return Duration::ZERO;
     };
 
+    Mark::TimeoutsBackedOff.hit();
     let doublings = (excess / BACKOFF_DOUBLING_SLOTS).min(BACKOFF_DOUBLINGS_MAX);
     sundog_votor::TIMEOUT_MARGIN * (1 << doublings)
 }

@@ -10,6 +10,7 @@
 use super::Alpenglow;
 use crate::consensus::{chain_view::ChainView, ports::Out};
 use std::sync::Arc;
+use sundog_marks::Mark;
 use sundog_runtime::Bank;
 use sundog_types::alpenglow::{Rank, Ranks};
 use sundog_votor::{EpochRanks, Input};
@@ -68,6 +69,7 @@ pub(super) fn with_successors(ranks: &Ranks, bank: &Bank) -> Option<Arc<Ranks>> 
         if let Some(named) = bank.validator_identity(&member.vote_account)
             && ranks.of_node(&named).is_none()
         {
+            Mark::SuccessorRanked.hit();
             changed.get_or_insert_with(|| ranks.clone()).add_successor(rank, named);
         }
     }

@@ -14,6 +14,7 @@ use crate::{
     slot_clock::lap::ROTATION_SLOTS,
 };
 use std::time::Duration;
+use sundog_marks::Mark;
 use sundog_types::{Now, Slot};
 
 /// What the leader needs next.
@@ -232,6 +233,7 @@ impl Leader {
         }
 
         if self.awaits_hashes_since(chain).is_some() {
+            Mark::SlotAwaitsHashes.hit();
             None
         } else {
             Some(Next::Due(slot))

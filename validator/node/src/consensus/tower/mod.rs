@@ -37,6 +37,7 @@ use report::TowerReport;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
+use sundog_marks::Mark;
 use sundog_runtime::Bank;
 use sundog_tower::{Block, Effect as TowerEffect, Input as TowerInput, SavedError, VoterState};
 use sundog_types::{
@@ -159,6 +160,7 @@ impl TowerBft {
             if chain.clock.can_catch_up() {
                 let slots_behind = reached_by_others(self.votes(), chain).get().saturating_sub(slot.get());
                 if slots_behind > 0 {
+                    Mark::LateLeaderYields.hit();
                     tracing::info!(%slot, "skipped our leader slot: this node was late, and the cluster has moved on");
                     self.leader.skip(slot);
                     return Some(LeaderStep::CatchUp(slots_behind));

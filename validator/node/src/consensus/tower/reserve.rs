@@ -6,6 +6,7 @@
 //! Those last slots of the schedule are the *reserve*.
 
 use crate::consensus::{chain_view::ChainView, cluster_votes::ClusterVotes};
+use sundog_marks::Mark;
 use sundog_tower::Lockout;
 use sundog_types::{
     Pubkey, Slot, StakeThreshold,
@@ -51,6 +52,7 @@ impl Reserve {
         let announced = self.announced.values().copied();
         announced
             .filter(|slot| unvoted.contains(slot) && chain.forks.lacks(*slot))
+            .inspect(|_| Mark::UnvotedBlockRepaired.hit())
             .collect()
     }
 
@@ -76,8 +78,11 @@ impl Reserve {
             }
         }
 
-        !StakeThreshold::OverTwoThirds.is_met(stake_of(&caught_up), stakes.total())
-            || is_tied(tip, caught_up, stakes.total(), chain)
+        if !StakeThreshold::OverTwoThirds.is_met(stake_of(&caught_up), stakes.total()) {
+            Mark::ReserveSaved.hit();
+            return true;
+        }
+        is_tied(tip, caught_up, stakes.total(), chain)
     }
 
     fn raise(&mut self, node: Pubkey, slot: Slot, root: Slot) {
@@ -107,9 +112,17 @@ fn is_tied(tip: Slot, mut voters: Vec<(Slot, u64)>, total: u64, chain: &ChainVie
     let has_two_small_sides = is_too_small(stake_of(&ours))
         && is_too_small(stake_of(&theirs))
         && theirs.iter().all(|(vote, _)| is_on(rival, *vote));
+    if !has_two_small_sides {
+        return false;
+    }
 
     // The lockouts of an absent validator still count toward the other side's switch proof.
-    has_two_small_sides && is_too_small(stake_locked_out(tip, rival, chain))
+    if !is_too_small(stake_locked_out(tip, rival, chain)) {
+        Mark::AbsentLockoutsBreakTie.hit();
+        return false;
+    }
+    Mark::ReserveTied.hit();
+    true
 }
 
 /// The stake that the votes landed on the fork of `tip` keep from voting for `rival`.

@@ -152,6 +152,11 @@ class Terminal:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(group, signal.SIGKILL)
 
+    def log_tails(self) -> str:
+        """The last lines of each node's log, which goes with the temporary directory."""
+        logs = sorted(self.directory.glob("localnet/node-*/validator.log"))
+        return "".join(f"--- {log.parent.name}\n" + "".join(log.read_text().splitlines(True)[-12:]) for log in logs)
+
     def check(self, line: str, shown: str) -> None:
         """Runs one command of a page, and compares the result with what the page shows."""
         command, _, expected_code = line.partition("# exits with ")
@@ -161,7 +166,7 @@ class Terminal:
                 command = command.replace(start, f"{start} {flag} {value}")
 
         code, output = self.run(command)
-        assert code == int(expected_code or 0), f"`{command}` exited with {code}:\n{output}"
+        assert code == int(expected_code or 0), f"`{command}` exited with {code}:\n{output}\n{self.log_tails()}"
         missing = "\n".join(missing_lines(shown, output, command.startswith(SEEDED)))
         assert not missing, f"`{command}` did not print:\n{missing}\n\nIt printed:\n{output}"
 

@@ -130,11 +130,11 @@ fn until_ready(
         }
         std::thread::sleep(LOOK_EVERY);
     }
-    let why = match halt(layout) {
-        Some(halt) if background.is_some() => {
+    let why = match diagnosis::fetch(layout).filter(|found| found.state != Condition::Healthy) {
+        Some(halt) if halt.state == Condition::Halted && background.is_some() => {
             format!("{halt:#}\nthe localnet was stopped; run `sundog localnet` in a terminal to fix it")
         }
-        Some(halt) => format!("{halt:#}"),
+        Some(found) => format!("{found:#}"),
         None => "`sundog localnet logs 0` may show why".to_owned(),
     };
     bail!("the localnet was not ready after {seconds} s; {why}")

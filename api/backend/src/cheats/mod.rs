@@ -3,11 +3,13 @@
 //! A cheat changes accounts or the clock. The chain's cheat authority signs it, and it goes through consensus like any
 //! transaction. A write that exceeds one transaction is uploaded in parts to staging accounts, and then applied at once.
 
+mod halt;
 pub(crate) mod imports;
 pub(crate) mod network_reset;
 
 use crate::bank_facts::read;
 use crate::{faucet::Faucet, handles::policies::Policies, node::NodeHandle, view::bank_at};
+use halt::{HaltDetector, Slots};
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
@@ -22,11 +24,6 @@ use sundog_types::{Pubkey, Signature, Slot, cost::LAMPORTS_PER_SIGNATURE, lock, 
 
 /// How often a pending cheat is simulated, to notice that it can no longer land.
 const SIMULATE_EVERY: Duration = Duration::from_secs(1);
-/// The cluster counts as halted once it has confirmed nothing for both this time and this many slots.
-const HALT_TIME: Duration = Duration::from_secs(10);
-const HALT_SLOTS: u32 = 25;
-/// A cluster that confirms blocks but roots none for so many of those periods is halted too.
-const ROOTLESS_PERIODS: u32 = 6;
 /// Parts of a large write that are sent before the first must be confirmed: a megabyte, which fits any queue.
 const PARTS_IN_FLIGHT: usize = 256;
 
@@ -190,15 +187,7 @@ impl CheatSender {
 
     /// Calls `poll` with each new view until it returns a value or an error, or the cluster halts.
     fn poll_views<T>(&self, mut poll: impl FnMut(&View) -> Result<Option<T>, CheatError>) -> Result<T, CheatError> {
-        let mut confirmed = HaltDetector {
-            level: "confirmed",
-            slot: Slot::ZERO,
-            since: Instant::now(),
-        };
-        let mut finalized = HaltDetector {
-            level: "finalized",
-            ..confirmed
-        };
+        let mut halt = HaltDetector::default();
         loop {
             let seen = self.node.new_view.generation();
             let view = self.node.view();
@@ -206,35 +195,14 @@ impl CheatSender {
                 return Ok(value);
             }
 
-            let period = HALT_TIME.max(self.node.slot_time() * HALT_SLOTS);
-            confirmed.check(view.confirmed.slot(), period)?;
-            finalized.check(view.finalized.slot(), period * ROOTLESS_PERIODS)?;
+            let slots = Slots {
+                clock: view.clock_slot,
+                confirmed: view.confirmed.slot(),
+                finalized: view.finalized.slot(),
+            };
+            halt.check(Instant::now(), slots).map_err(CheatError::Failed)?;
             self.node.new_view.wait(seen);
         }
-    }
-}
-
-/// Notices when the slot at one commitment level stops advancing.
-struct HaltDetector {
-    level: &'static str,
-    slot: Slot,
-    since: Instant,
-}
-
-impl HaltDetector {
-    fn check(&mut self, slot: Slot, limit: Duration) -> Result<(), CheatError> {
-        if slot != self.slot {
-            self.slot = slot;
-            self.since = Instant::now();
-        } else if self.since.elapsed() > limit {
-            return Err(CheatError::Failed(format!(
-                "The cluster is halted, or this node is cut off: it has {} no block for {} s. The cheat may \
-                 still take effect after a recovery; `sundog localnet status` names the cause",
-                self.level,
-                limit.as_secs()
-            )));
-        }
-        Ok(())
     }
 }
 

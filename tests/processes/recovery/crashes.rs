@@ -75,8 +75,8 @@ fn roots_agree(localnet: &Localnet) {
     assert!(hashes.len() > 20, "only {} roots are in the logs", hashes.len());
 }
 
-/// Asserts that the directory of a killed node holds its promises: its last vote in the tower, its last own slot in the
-/// ledger.
+/// Asserts that the directory of a killed node holds its promises: its last vote in the tower, and the last block that a
+/// peer has seen of it in the ledger.
 fn promises_survive(localnet: &Localnet, node: usize) {
     let directory = localnet.ledger(node);
     let slots = |lines: Vec<String>| {
@@ -108,15 +108,16 @@ fn promises_survive(localnet: &Localnet, node: usize) {
         kept.map(|slot| slot.get()) >= voted,
         "node {node} voted for {voted:?}, its tower has {kept:?}"
     );
-    let began = lines(localnet, node, "slot started")
-        .into_iter()
-        .filter(|line| line.contains("mine=true"));
-    let began = slots(began.collect());
+
+    // A leader logs a slot before its mark is durable, and only holds the shreds back. So its peers are the witnesses.
+    let by_this_node = format!("(node-{node}) mine=false");
+    let peers = (0..3).filter(|peer| *peer != node);
+    let seen = slots(peers.flat_map(|peer| lines(localnet, peer, &by_this_node)).collect());
     let store = FjallStore::open(&directory).expect("a ledger survives a kill");
     let led = Ledger::new(Arc::new(store)).last_led().expect("it is read");
     assert!(
-        led.map(|slot| slot.get()) >= began,
-        "node {node} began {began:?}, its ledger has {led:?}"
+        led.map(|slot| slot.get()) >= seen,
+        "node {node} sent shreds of {seen:?}, its ledger has {led:?}"
     );
 }
 
@@ -148,7 +149,7 @@ fn twenty_random_kills_cause_no_conflicting_root_halt_or_refused_start() {
         (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 40)
     });
     roots_agree(&localnet);
-    for words in [" vote slot=", "mine=true"] {
+    for words in [" vote slot=", "(node-1) mine=false"] {
         assert!(
             !lines(&localnet, 0, words).is_empty(),
             "without `{words}` in the log, the kills checked nothing"

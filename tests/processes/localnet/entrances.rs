@@ -48,13 +48,12 @@ const PYTHON: &str = "import sys, sundog_localnet; sundog_localnet.Localnet(flag
 const JAVASCRIPT: &str = "require(process.env.PACKAGE).Localnet.start({ flags: process.argv.slice(1) })";
 
 /// The options that a start can show only once its nodes run, or that the supervisor carries out itself.
-const UNSEEN_BY_NODES: [Flag; 7] = [
+const UNSEEN_BY_NODES: [Flag; 6] = [
     Flag::FaucetPort,
     Flag::DashboardPort,
     Flag::DashboardBindAddress,
     Flag::Watch,
     Flag::ForkCache,
-    Flag::Agave,
     Flag::Rotor,
 ];
 
@@ -253,6 +252,10 @@ impl Rig {
             );
         }
         facts.extend(self.facts_of_genesis(&work.join("genesis.bin")));
+        // Each start measures the machine, unless an option gives the number.
+        if !line.contains("--hashes-per-tick") && !line.contains("--like") {
+            facts.retain(|fact| !fact.starts_with("hashes_per_tick"));
+        }
         Ok(facts)
     }
 

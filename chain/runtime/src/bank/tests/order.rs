@@ -270,6 +270,27 @@ fn a_lookup_sees_what_an_earlier_transaction_did_to_its_table() {
 }
 
 #[test]
+fn a_transaction_that_fails_to_load_has_no_logs_and_no_inner_instructions() {
+    for rules in BOTH_RULES {
+        let parent = chain(rules, &genesis_with([]));
+        let missing_program = Instruction::new_with_bytes(OTHER, &[], Vec::new());
+        let batch = [by(0, &[missing_program], &parent), payment(1, &PROGRAM, &parent)];
+
+        let executed = check(&parent, &batch, 1);
+        let details = executed
+            .effects()
+            .into_iter()
+            .map(|effect| effect.unwrap().meta)
+            .map(|meta| (meta.logs.is_some(), meta.inner_instructions.is_some()));
+        assert_eq!(
+            statuses(&executed),
+            [Err(TransactionError::ProgramAccountNotFound), Ok(())]
+        );
+        assert_eq!(Vec::from_iter(details), [(false, false), (true, true)]);
+    }
+}
+
+#[test]
 fn a_second_copy_lands_if_the_first_was_refused() {
     let bank = chain(Rules::V4_4, &genesis_with([]));
     let unfunded = unsigned(

@@ -16,9 +16,6 @@ rpcNodes: 0
 # Lets the console partition the network and make nodes misbehave.
 faults: false
 
-# Set this if all pods run on one machine, as with kind. Validators then wait for a slow leader instead of skipping it.
-sharedMachine: false
-
 # tower or alpenglow. Like everything under `genesis` but its volume, this is fixed for the life of the chain.
 consensus: tower
 

@@ -210,6 +210,12 @@ impl Votor {
         self.timers.slot_end(slot)
     }
 
+    /// When the next slot times out. `None` if no timer is running.
+    #[must_use]
+    pub fn next_timeout(&self) -> Option<Now> {
+        self.timers.next()
+    }
+
     /// Delays the running timeouts, because a block is slow rather than missing.
     pub fn postpone(&mut self, delay: Duration) {
         self.timers.postpone(delay);

@@ -19,7 +19,7 @@ const TAB_CODES = {
   towers: [
     'fork_switch', 'switch_threshold', 'voting_resumed', 'skip_vote', 'confirmed_slot_abandoned', 'lockout', 'split_votes',
     'vote_threshold', 'propagation', 'lost_tower', 'vote_account', 'bank_hash_mismatch', 'duplicate_block', 'invalid_block',
-    'starting', 'behind', 'no_progress',
+    'starting', 'behind', 'no_progress', 'long_timeout',
   ],
   network: [],
   numbers: ['slots_skipped', 'caught_up', 'overloaded_machine', 'overload_ended'],

@@ -70,8 +70,6 @@ marks! {
     LateBatchRecorded,
     /// A leader adds no more work, because the followers have yet to confirm its earlier blocks.
     FollowersBehind,
-    /// A leader that may be behind keeps a bundle whose blockhash it lacks.
-    EarlyBundleKept,
 
     // Time.
     /// A node's slot clock waits while the machine's clock is stopped.
@@ -92,8 +90,6 @@ marks! {
     OldBlockLeavesTip,
 
     // Catching up, and changes of identity.
-    /// A stranded node believes its peers without a vote to confirm them, because its root stands still.
-    StrandedWithoutVotes,
     /// Only a finalization certificate shows that bulk sync has something to fetch.
     CertificateLeadsSync,
     /// Only a peer's unproven claim shows that.

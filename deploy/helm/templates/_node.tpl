@@ -75,7 +75,6 @@ spec:
         - {name: SUNDOG_PORT_CHECK, value: "false"}
         - {name: SUNDOG_FAUCET_ADDRESS, value: "{{ $name }}-console:9900"}
         - {name: SUNDOG_FAULTS, value: {{ $root.Values.faults | default false | quote }}}
-        - {name: SUNDOG_SHARED_MACHINE, value: {{ $root.Values.sharedMachine | default false | quote }}}
         {{- with $settings.env }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

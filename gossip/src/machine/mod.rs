@@ -84,11 +84,6 @@ impl Gossip {
         self.rounds.set_fast_start(is_fast);
     }
 
-    /// Publishes our contact info again in the next round, which shows the peers that this node is running.
-    pub const fn request_heartbeat(&mut self) {
-        self.rounds.is_heartbeat_due = true;
-    }
-
     /// Replaces the entrypoints, after their [host names](crate::EntrypointNames) have resolved to other addresses.
     pub fn set_entrypoints(&mut self, now: Now, addresses: &[SocketAddr]) {
         self.entrypoints.set_addresses(now, addresses);
@@ -206,13 +201,12 @@ impl Gossip {
         }
 
         // Look for a clock change first, because a refresh would overwrite the evidence.
-        let should_publish = std::mem::take(&mut rounds.is_heartbeat_due) || round.should_refresh;
-        if (should_publish || round.should_purge)
+        if (round.should_refresh || round.should_purge)
             && let Some(by) = cluster.recover_from_clock_change(cx)
         {
             health.warn(cx, HealthWarning::ClockSetBack { by });
         }
-        if should_publish {
+        if round.should_refresh {
             cluster.refresh_my_contact_info(cx);
         }
 

@@ -26,8 +26,6 @@ pub(super) struct Rounds {
     next_round: Now,
     next_refresh: Now,
     next_purge: Now,
-    /// Whether the next round publishes our contact info, even if no refresh is due.
-    pub(super) is_heartbeat_due: bool,
 }
 
 /// What one round has to do besides pushing and pulling.
@@ -49,7 +47,6 @@ impl Rounds {
             next_round: now,
             next_refresh: now,
             next_purge: now,
-            is_heartbeat_due: false,
         }
     }
 

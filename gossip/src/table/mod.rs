@@ -374,12 +374,6 @@ impl Table {
         self.contact_entry(node)?.value.contact()
     }
 
-    /// When the newest contact info of a node arrived.
-    #[must_use]
-    pub fn contact_received(&self, node: &Pubkey) -> Option<Now> {
-        Some(self.contact_entry(node)?.received)
-    }
-
     fn contact_entry(&self, node: &Pubkey) -> Option<&VersionedCrdsValue> {
         self.get(&Label {
             origin: *node,

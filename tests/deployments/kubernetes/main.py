@@ -119,7 +119,7 @@ def await_release(cluster: Cluster) -> None:
 def lifecycle(cluster: Cluster) -> None:
     """Keeps one chain through a rollback, a second growth, the loss of the first volume and a reinstall."""
     load = Load(cluster)
-    install = f"{INSTALL} --set image={cluster.image},sharedMachine=true,networkPolicy.enabled=true"
+    install = f"{INSTALL} --set image={cluster.image},networkPolicy.enabled=true"
     # The API server's proxy is outside the pod network, and the load goes through it.
     install += """ --set-json 'networkPolicy.clients=[{"ipBlock": {"cidr": "0.0.0.0/0"}}]'"""
     cluster.run(install)
@@ -199,7 +199,6 @@ def values(cluster: Cluster) -> None:
         "stakes": [1100, 900],
         "existingSecret": "own",
         "faults": True,
-        "sharedMachine": True,
         "genesis": genesis,
     }
     (cluster.home / "values.json").write_text(json.dumps(chosen))
@@ -245,7 +244,7 @@ def refuse_to_halt(cluster: Cluster) -> None:
 
 def upgrades(cluster: Cluster) -> None:
     """Upgrades after users have delegated, with a pod down, after a bad update, and past a hook that timed out."""
-    cluster.run(f"{INSTALL} --set image={cluster.image},sharedMachine=true --set genesis.flags={{--inflation=full}}")
+    cluster.run(f"{INSTALL} --set image={cluster.image} --set genesis.flags={{--inflation=full}}")
     await_release(cluster)
     # Without a second image, an annotation replaces the pods in the same way.
     change = f"image={cluster.next_image}" if cluster.next_image else "validator.podAnnotations.build=next"
@@ -317,7 +316,7 @@ def rendered(cluster: Cluster) -> None:
     shutil.copytree(ROOT / "deploy/helm", cluster.home / "charts/sundog")
 
     def apply(validators: int) -> None:
-        chosen = {"image": cluster.image, "existingSecret": "own", "sharedMachine": True, "validators": validators}
+        chosen = {"image": cluster.image, "existingSecret": "own", "validators": validators}
         chart = {"name": "sundog", "releaseName": "sundog", "kubeVersion": "1.34.0", "valuesInline": chosen}
         (cluster.home / "kustomization.yaml").write_text(json.dumps({"helmCharts": [chart]}))
         (cluster.home / "sundog.yaml").write_text(cluster.run(f"kustomize build --enable-helm '{cluster.home}'"))

@@ -1,4 +1,5 @@
 //! Proof of History and block production.
 
 mod block_production;
+mod shared_clock;
 mod slow_hashing;

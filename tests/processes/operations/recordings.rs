@@ -9,7 +9,16 @@ use std::{
 use sundog_storage::files::read_genesis;
 
 /// What `--list` shows besides the inputs that a replay counts.
-const SURROUNDINGS: [&str; 7] = ["start", "faults", "diversion", "pause", "entrypoints", "timing", "full"];
+const SURROUNDINGS: [&str; 8] = [
+    "start",
+    "faults",
+    "diversion",
+    "pause",
+    "clock",
+    "entrypoints",
+    "timing",
+    "full",
+];
 
 /// A recording in `tests/fixtures/released/`.
 struct Fixture {

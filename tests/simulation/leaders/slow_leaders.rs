@@ -124,7 +124,7 @@ fn on_a_shared_machine_a_slow_leader_is_waited_for_and_a_dead_one_is_not() {
 }
 
 #[test]
-fn on_a_shared_machine_a_window_has_one_budget_and_the_diagnosis_names_the_wait() {
+fn on_a_shared_machine_a_hung_leader_is_awaited_for_thirty_seconds_and_the_diagnosis_names_it() {
     for alpenglow in [false, true] {
         let (_, mut world) = cluster(alpenglow, false, |_| ());
         run_to_its_window(&mut world);
@@ -133,9 +133,31 @@ fn on_a_shared_machine_a_window_has_one_budget_and_the_diagnosis_names_the_wait(
 
         let (first, since) = (confirmed(&world).0, world.engine.now());
         assert!(world.run_until(PATIENCE, |world| slow_slots(world, 0).is_some()));
-        assert!(slow_slots(&world, 0).is_some_and(|text| text.contains("for slow leaders")));
+        assert!(slow_slots(&world, 0).is_some_and(|text| text.contains("for another node")));
+        run_for(&mut world, SLOT);
+        assert!(slow_slots(&world, SMALLEST).is_some_and(|text| text.contains("for its own work")));
         assert!(world.run_until(PATIENCE, |world| confirmed(world).0 > first + 5));
         assert!(world.engine.now().since(since) < Duration::from_secs(35));
+    }
+}
+
+#[test]
+fn on_a_shared_machine_a_stalled_leader_is_waited_for_and_a_paused_one_is_not() {
+    let skipped = |alpenglow, halt: fn(&mut World, usize)| {
+        let (setup, mut world) = cluster(alpenglow, false, |_| ());
+        run_to_its_window(&mut world);
+        let (slot, height) = confirmed(&world);
+        halt(&mut world, SMALLEST);
+        run_for(&mut world, Duration::from_secs(5));
+        world.resume(SMALLEST);
+
+        longest_gap(&mut world, 8);
+        holds_under(setup, &world);
+        (confirmed(&world).0 - slot) - (confirmed(&world).1 - height)
+    };
+    for alpenglow in [false, true] {
+        assert_eq!(skipped(alpenglow, World::stall), 0);
+        assert!(skipped(alpenglow, World::pause) >= 3);
     }
 }
 

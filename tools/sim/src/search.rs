@@ -308,11 +308,8 @@ mod tests {
     #[test]
     fn halts_with_over_a_third_of_the_stake_byzantine_are_counted_separately() {
         let mut search = Search::default();
-        let mut trial = Trial::of(votes::scenario(&votes::VotesConfig {
-            seed: 15,
-            ..Default::default()
-        }));
-        assert!(trial.halt.is_some());
+        let mut trial = Trial::of(votes::scenario(&votes::VotesConfig::default()));
+        trial.halt = Some(HaltCause::Versions);
         for (stakes, counts) in [("[1, 1, 1]", (1, 0)), ("[34, 33, 33]", (2, 1))] {
             let file = format!(
                 "cluster.stakes = {stakes}\nsim.seed = 15\nstep = [{{ do = 'spoil 0' }}, {{ do = 'equivocate 0' }}]"
@@ -324,12 +321,29 @@ mod tests {
     }
 
     #[test]
+    fn a_late_recovery_counts_as_slow_and_not_as_a_halt() {
+        let mut search = Search::default();
+        let mut trial = Trial::of(crate::votor::scenario(1, None, 60));
+        let Outcome::Alone(outcome) = &mut trial.outcome else {
+            panic!("it runs consensus alone")
+        };
+        outcome.late = true;
+        search.take(1, &mut trial);
+        assert_eq!((search.sums.late, search.slow, search.halted), (1, 1, 0));
+    }
+
+    #[test]
     fn a_halt_counts_under_its_cause_unless_the_run_also_broke_a_rule() {
         let mut search = Search::default();
-        let mut trial = Trial::of(crate::votor::scenario(598, None, 60));
-        search.take(598, &mut trial);
+        let mut trial = Trial::of(crate::votor::scenario(1, None, 60));
+        let Outcome::Alone(outcome) = &mut trial.outcome else {
+            panic!("it runs consensus alone")
+        };
+        outcome.late = true;
+        trial.halt = Some(HaltCause::Deadlock);
+        search.take(1, &mut trial);
         trial.broken = Some((Broken::new(NO_NODE_FAILS, "a panic"), 0));
-        search.take(598, &mut trial);
+        search.take(1, &mut trial);
 
         assert_eq!((search.sums.late, search.halted), (1, 1));
         assert_eq!(search.halted_by_cause, [(HaltCause::Deadlock, 1)].into());

@@ -348,6 +348,16 @@ impl NodeFaults {
         Some(u32::from(self.faults.iter().find_map(factor)?).max(1))
     }
 
+    /// Whether the node's CPU, disk or hashing is slower than normal.
+    #[must_use]
+    pub fn is_slowed(&self) -> bool {
+        self.faults.iter().any(|fault| match fault {
+            Fault::SlowCpu { .. } | Fault::SlowDisk { .. } => true,
+            Fault::Pace { percent } => *percent < 100,
+            _ => false,
+        })
+    }
+
     /// How many slots the node is behind.
     #[must_use]
     pub fn lag(&self) -> Option<u32> {

@@ -264,6 +264,8 @@ impl Boot {
             now,
             running_time: Default::default(),
             was_paused: false,
+            clock_stopped: Default::default(),
+            quorum_at_last_block: Slot::ZERO,
             maintained: now,
             queue: Default::default(),
             out: Vec::new(),

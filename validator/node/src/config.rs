@@ -41,8 +41,8 @@ pub struct Restrictions {
     pub(crate) withholds_tower_votes: bool,
     /// Its Tower BFT votes name no block id, like those of older releases.
     pub(crate) omits_block_ids: bool,
-    /// It alone is slow, so it neither waits for slow blocks nor asks others to wait for its own.
-    pub(crate) is_overloaded: bool,
+    /// It is slow on purpose, so no clock waits for its work, and it misses its slots.
+    pub(crate) is_slowed: bool,
 }
 
 impl Config {

@@ -12,8 +12,8 @@ use crate::{
 use bytes::Bytes;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
+use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
-use sundog_gossip::table::{Limits, Table};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_runtime::{
     Bank, RootedAccounts, Rules,
@@ -110,7 +110,6 @@ pub(crate) struct Fixture {
     pub(crate) turbine: Turbine,
     pub(crate) ledger: Ledger,
     pub(crate) cluster: Cluster,
-    gossip: Table,
     producer: BlockProducer,
 }
 
@@ -167,7 +166,6 @@ impl Fixture {
                 saw_supermajority: true,
                 ..Cluster::default()
             },
-            gossip: Table::new(config.identity, Limits::default()),
             producer: BlockProducer::new(None, boot.recorder()),
             config,
             boot,
@@ -178,13 +176,9 @@ impl Fixture {
         ClockView {
             now: self.now,
             config: &self.config,
-            forks: &self.forks,
             root: self.forks.root(),
             leaders: &self.schedules.leaders,
-            gossip: &self.gossip,
             producing: None,
-            confirmed: self.forks.root(),
-            scheduler: &self.producer.batcher.scheduler,
         }
     }
 
@@ -209,8 +203,17 @@ impl Fixture {
 
 /// An empty block of another leader.
 pub(crate) fn empty_block(forks: &BankForks, slot: u64, parent: u64) -> Frozen {
+    block_with(forks, slot, parent, Vec::new())
+}
+
+/// A block of another leader, with these transactions.
+pub(crate) fn block_with(forks: &BankForks, slot: u64, parent: u64, transactions: Vec<VersionedTransaction>) -> Frozen {
     let parent = &forks.get(Slot::new(parent)).expect("the parent is frozen").bank;
     let mut bank = Bank::child(parent, Slot::new(slot), Pubkey::new_from_array([5; 32]));
+    if !transactions.is_empty() {
+        let executed = bank.execute(transactions);
+        bank.commit(executed);
+    }
     while bank.tick_height() < bank.max_tick_height() {
         bank.register_tick(&Hash::new_from_array([slot as u8; 32]));
     }

@@ -19,6 +19,7 @@
 //! |---|---|
 //! | `consensus/` | what to vote for, what is confirmed and rooted, and which slot to lead on which parent |
 //! | `slot_clock/` | which slot it is, and how long to wait for a slow block |
+//! | `machine_clock.rs` | when the clock that a machine's nodes share stops, because one of them is overdue |
 //! | `producer/` | what goes into our block; it commands the PoH recorder |
 //! | `replay/` | whether the blocks of others are valid; it holds the forks |
 //! | `roots/` | when the root moves and is written |
@@ -52,6 +53,7 @@ mod fee_payer;
 #[cfg(test)]
 mod fixture;
 mod job;
+pub mod machine_clock;
 mod node;
 mod observer;
 mod outbox;

@@ -6,7 +6,7 @@ use crate::{
     view::View,
 };
 use bytes::Bytes;
-use std::{net::SocketAddr, sync::Arc};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_gulfstream::{Source, bundles::Submission};
 use sundog_ledger::FrozenBlock;
 use sundog_poh::{RecorderEffect, RecorderInput};
@@ -70,6 +70,8 @@ pub enum Notice {
     /// The user has paused this node since its last input. The node misses the slots of a pause, whereas its slot clock
     /// waits during an involuntary stall.
     Paused,
+    /// The [clock that the node shares](crate::machine_clock) was stopped for this long since its last input.
+    ClockStopped(Duration),
     /// The entrypoints' host names have resolved to these addresses.
     Entrypoints(Vec<SocketAddr>),
     /// The shreds of the next inputs with their Merkle roots, which spares the node's thread the hashing.

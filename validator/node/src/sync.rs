@@ -13,7 +13,6 @@ use crate::{
 };
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
-use sundog_marks::Mark;
 use sundog_turbine::{
     Turbine,
     sync::{self, ChainState, Progress},
@@ -197,9 +196,6 @@ impl CatchUp {
         let Some(lowest) = self.stranded else { return false };
         let (since, root_then) = self.stranded_at;
         let is_stalled = root == root_then && now.since(since) >= STALLED_SLOTS * slot_time;
-        if is_stalled && highest_seen < lowest {
-            Mark::StrandedWithoutVotes.hit();
-        }
         highest_seen >= lowest || is_stalled
     }
 
@@ -264,7 +260,26 @@ impl CatchUp {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::{START, boot};
     use std::time::Duration;
+    use sundog_runtime::{Rules, genesis::GenesisRules};
+
+    #[test]
+    fn a_stranded_node_that_knows_none_of_the_voters_needs_a_state_once_its_root_stands_still() {
+        let (boot, _) = boot(GenesisRules::new(Rules::default()), &[1_000], |_| ());
+        let signer = boot.signer();
+        let (mut node, _) = boot.start(signer, START).unwrap();
+        node.sync.stranded = Some(Slot::new(500));
+        node.sync.stranded_at = (START, Slot::ZERO);
+
+        let slot = Duration::from_millis(400);
+        let needs_state = |slots, root, seen| {
+            node.sync
+                .needs_state(START.after(slot * slots), Slot::new(root), Slot::new(seen), slot)
+        };
+        assert!(needs_state(0, 0, 500) && !needs_state(STALLED_SLOTS - 1, 0, 499));
+        assert!(needs_state(STALLED_SLOTS, 0, 0) && !needs_state(STALLED_SLOTS, 1, 0));
+    }
 
     #[test]
     fn refusals_are_logged_once_a_second_with_the_number_suppressed() {

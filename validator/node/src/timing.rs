@@ -8,8 +8,8 @@ use sundog_runtime::rules::SlotTime;
 /// The default describes a localnet on a machine that hashes fast enough for any chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// Whether all validators run on this machine. Then whatever slows one leader would slow the next one too, and the
-    /// node waits for it. Otherwise it waits only once over a third of the stake has been late.
+    /// Whether all validators run on this machine. The node then waits while their [one clock](crate::machine_clock) is
+    /// stopped. Otherwise it waits only once over a third of the stake has been late.
     pub shares_machine: bool,
     /// How fast one core extends a hash chain, if that was measured.
     pub hashes_per_second: Option<NonZeroU64>,

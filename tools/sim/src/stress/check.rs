@@ -92,7 +92,11 @@ fn within<T: PartialOrd + Display>(what: &str, value: T, range: RangeInclusive<T
     if range.contains(&value) {
         return Ok(());
     }
-    Err(format!("{what} is {value}, and must be from {} to {}", range.start(), range.end()))
+    Err(format!(
+        "{what} is {value}, and must be from {} to {}",
+        range.start(),
+        range.end()
+    ))
 }
 
 #[cfg(test)]
@@ -103,7 +107,11 @@ mod tests {
     #[test]
     fn every_drawn_plan_is_valid() {
         for seed in 0..300 {
-            for plan in [Plan::draw(seed), draw_all_faults(seed, false), draw_all_faults(seed, true)] {
+            for plan in [
+                Plan::draw(seed),
+                draw_all_faults(seed, false),
+                draw_all_faults(seed, true),
+            ] {
                 assert_eq!(plan.check(), Ok(()), "{plan}");
             }
         }
@@ -114,7 +122,10 @@ mod tests {
         let mut plan = Plan::calm(0);
         plan.add(0, 10, Disruption::Absence { host: 2 });
         plan.add(0, 10, Disruption::Cut { from: 0, to: 3 });
-        assert_eq!(plan.check().unwrap_err(), "episode 1: a host is 3, and must be from 0 to 2");
+        assert_eq!(
+            plan.check().unwrap_err(),
+            "episode 1: a host is 3, and must be from 0 to 2"
+        );
 
         plan.stakes.clear();
         assert!(plan.check().unwrap_err().starts_with("the number of stakes is 0"));

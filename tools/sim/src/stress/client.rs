@@ -39,8 +39,6 @@ struct Sent {
     busy_before: Duration,
     /// Whether its node was obstructed by a fault, or far behind, while it waited.
     was_cut_off: bool,
-    /// Whether the votes were tied while it waited.
-    has_seen_tie: bool,
 }
 
 /// The plan bounds the number of transactions.
@@ -54,9 +52,8 @@ pub(super) struct Client {
     pub(super) last_sent: Now,
     pub(super) accepted: usize,
     pub(super) landed: usize,
-    /// The longest wait of a transfer while one fork had a supermajority, and of one that waited through a tie.
+    /// The longest wait of a transfer.
     pub(super) slowest_transfer: Duration,
-    pub(super) slowest_tied_transfer: Duration,
     /// The first transaction that failed, or expired although nothing was in its way.
     wronged: Option<String>,
 }
@@ -73,7 +70,6 @@ impl Client {
             accepted: 0,
             landed: 0,
             slowest_transfer: Duration::ZERO,
-            slowest_tied_transfer: Duration::ZERO,
             wronged: None,
         }
     }
@@ -139,7 +135,7 @@ impl Client {
     }
 
     /// Settles the transactions whose fate is known by now. Those of a host that `is_obstructed` may expire.
-    pub(super) fn poll(&mut self, world: &World, is_tied: bool, is_obstructed: &dyn Fn(usize) -> bool) {
+    pub(super) fn poll(&mut self, world: &World, is_obstructed: &dyn Fn(usize) -> bool) {
         let views = world.hosts.iter().filter_map(|host| host.observed.view.as_ref());
         let Some(newest) = views.map(|view| &view.confirmed).max_by_key(|bank| bank.slot()) else {
             return;
@@ -147,7 +143,6 @@ impl Client {
 
         for mut sent in std::mem::take(&mut self.pending) {
             let Sent { host, signature, .. } = sent;
-            sent.has_seen_tie |= is_tied;
             // Its blockhash may be that of a confirmed block that Byzantine validators caused to be abandoned.
             sent.was_cut_off |= world.checkers.tower.abandoned > 0;
             sent.was_cut_off |= is_obstructed(host) || confirmed_bank(world, host).is_none();
@@ -184,14 +179,7 @@ impl Client {
     fn count_landed(&mut self, sent: &Sent, world: &World) {
         self.landed += 1;
         match sent.kind {
-            Kind::Transfer => {
-                let slowest = if sent.has_seen_tie {
-                    &mut self.slowest_tied_transfer
-                } else {
-                    &mut self.slowest_transfer
-                };
-                *slowest = world.engine.now().since(sent.at).max(*slowest);
-            }
+            Kind::Transfer => self.slowest_transfer = world.engine.now().since(sent.at).max(self.slowest_transfer),
             Kind::Call(call) => {
                 self.calls_landed += 1;
                 self.busy += call.run_time() * quorum_slowdown(world);
@@ -225,7 +213,6 @@ impl Client {
             calls_before: self.calls_landed,
             busy_before: self.busy,
             was_cut_off: false,
-            has_seen_tie: false,
         });
     }
 }

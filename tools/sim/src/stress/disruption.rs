@@ -25,7 +25,7 @@ pub enum Disruption {
     Partition { hosts: Vec<usize> },
     /// A node is killed, and restarted at the end.
     Absence { host: usize },
-    /// A leader takes this much longer for each batch, and sends heartbeats meanwhile.
+    /// A leader takes this much longer for each batch.
     Dawdle { host: usize, batch_ms: u64 },
     /// A node has a fault of `sundog localnet`.
     Fault { host: usize, fault: Fault },

@@ -1,6 +1,6 @@
 //! The cluster and the disruptions of a run, drawn from its seed.
 
-use super::disruption::Disruption;
+use super::{disruption::Disruption, outcome::StressOutcome};
 use crate::world::heavy_call::HeavyCall;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
@@ -30,6 +30,10 @@ pub struct Plan {
     pub network_seed: u64,
     /// The rare branches that the plan was written to reach. A drawn plan has none.
     pub marks: Vec<Mark>,
+    /// The same for the [paths](StressOutcome::paths) that are seen from outside the nodes.
+    pub paths: Vec<String>,
+    /// The most slots that may be skipped, instead of the limit of the rule `skips`.
+    pub skipped_max: Option<u64>,
     /// Whether the cluster runs Alpenglow instead of Tower BFT.
     pub alpenglow: bool,
     /// Whether it has instant slots.
@@ -74,6 +78,8 @@ impl Plan {
             seed,
             network_seed: 0,
             marks: Vec::new(),
+            paths: Vec::new(),
+            skipped_max: None,
             alpenglow: false,
             instant: false,
             stakes: vec![1_000, 600, 400],
@@ -128,6 +134,13 @@ impl Plan {
     #[must_use]
     pub fn disruption_names(&self) -> BTreeSet<&'static str> {
         self.disruptions().map(Disruption::name).collect_set()
+    }
+
+    /// Whether a run has reached all of the plan's marks and paths.
+    #[must_use]
+    pub fn is_reached_by(&self, outcome: &StressOutcome) -> bool {
+        let has_path = |path: &String| outcome.paths.get(path) == Some(&true);
+        self.marks.iter().all(|mark| outcome.marks.has(*mark)) && self.paths.iter().all(has_path)
     }
 
     /// The same plan on another network.

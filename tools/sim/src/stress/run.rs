@@ -222,9 +222,7 @@ impl<'a> Run<'a> {
             }
         }
 
-        let is_tied = !self.plan.is_even() && are_votes_tied(self.plan, &self.world);
-        self.client
-            .poll(&self.world, is_tied, &|host| self.episodes.obstruct(host));
+        self.client.poll(&self.world, &|host| self.episodes.obstruct(host));
         if self.client.has_only_load() || self.is_transfer_due() {
             self.client.send_transfer(&mut self.world, self.plan.healthy_host());
         }
@@ -336,22 +334,21 @@ impl<'a> Run<'a> {
         let slots = chain.last().map_or(0, |last| last.get().saturating_sub(first.get()));
         let skipped = slots - chain.iter().filter(|slot| **slot > first).count() as u64;
 
-        let skipped_max = if plan.stakes.len() == 1 {
+        let even_max = if plan.stakes.len() == 1 {
             0
         } else {
             slots * SKIPPED_PERCENT_MAX / 100
         };
-        let is_even = plan.is_even() && (plan.stakes.len() == 1 || !episodes.has_slowed_under_load);
-        let skips = (is_even && skipped > skipped_max).then(|| format!("{skipped} of {slots} were skipped"));
-        let late = plan.latency_max(episodes.has_slowed_under_load).and_then(|limit| {
-            // Ending a tie takes two more windows: the losing leader's, and as long again for its lockouts.
-            let waits = [
-                (client.slowest_transfer, limit),
-                (client.slowest_tied_transfer, 2 * limit),
-            ];
-            let (slowest, limit) = waits.into_iter().find(|(slowest, limit)| slowest > limit)?;
-            Some(format!("one took {slowest:.1?}, and the limit is {limit:.1?}"))
-        });
+        let skipped_max = plan.skipped_max.or(plan.is_even().then_some(even_max));
+        let skips = skipped_max
+            .filter(|max| skipped > *max)
+            .map(|_| format!("{skipped} of {slots} were skipped"));
+
+        let slowest = client.slowest_transfer;
+        let exceeded = plan
+            .latency_max(episodes.has_slowed_under_load)
+            .filter(|limit| slowest > *limit);
+        let late = exceeded.map(|limit| format!("one took {slowest:.1?}, and the limit is {limit:.1?}"));
 
         let verdicts = [
             (
@@ -382,7 +379,7 @@ impl<'a> Run<'a> {
             skipped,
             accepted: client.accepted,
             landed: client.landed,
-            transfer_ms_max: client.slowest_transfer.max(client.slowest_tied_transfer).as_millis() as u64,
+            transfer_ms_max: client.slowest_transfer.as_millis() as u64,
             state_syncs: rejoins.done,
             violations,
             history: world.history().to_string(),
@@ -400,18 +397,4 @@ fn highest_block(world: &World) -> Slot {
         .filter_map(|host| host.observed.blocks.keys().next_back().copied())
         .max()
         .unwrap_or_default()
-}
-
-/// Whether the last Tower votes are on several forks, of which none has over two thirds of the stake.
-fn are_votes_tied(plan: &Plan, world: &World) -> bool {
-    let checker = &world.checkers.tower;
-    let stakes = plan.stakes.iter().enumerate();
-    let votes = Vec::from_iter(stakes.filter_map(|(host, stake)| Some((checker.voted(host)?, *stake))));
-    let total: u64 = plan.stakes.iter().sum();
-
-    let is_outvoted = |block| {
-        let rivals = votes.iter().filter(|(other, _)| !checker.tree.one_line(block, *other));
-        3 * rivals.map(|(_, stake)| stake).sum::<u64>() >= total
-    };
-    !votes.is_empty() && votes.iter().all(|(block, _)| is_outvoted(*block))
 }

@@ -105,7 +105,7 @@ impl VotesWorld {
     }
 
     /// What holds the cluster up, if it is stuck.
-    pub(super) fn blocker(&self) -> Blocker {
+    fn blocker(&self) -> Blocker {
         let stored_parent = |voter: usize, slot| self.hosts[voter].stored_parent(&self.chain, slot);
         find_blocker(&self.checker, |voter| self.hosts[voter].machine.as_ref(), stored_parent)
     }

@@ -52,8 +52,6 @@ pub(super) struct Plan {
     pub(super) slots: u64,
     pub(super) checks: Checks,
     pub(super) torn_ledgers: bool,
-    /// From this slot on, a leader's vote counts for the block that it signed. Tests delay that to let a node get stranded.
-    pub(super) leader_ids_from: u64,
     pub(super) validators: Vec<ValidatorSpec>,
     /// The validator of each host. A twin's second machine comes after all others.
     pub(super) hosts: Vec<usize>,
@@ -116,7 +114,6 @@ impl Plan {
                 ..Checks::default()
             },
             torn_ledgers: false,
-            leader_ids_from: 0,
             validators: scenario.cluster.stakes.iter().enumerate().map(validator).collect(),
             hosts,
             steps,

@@ -198,11 +198,7 @@ impl SlotStates for Known<'_> {
     }
 
     fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
-        let stored = self
-            .host
-            .stored(self.chain, slot)
-            .filter(|_| self.world.slot() >= self.world.plan.leader_ids_from);
-        let Some(stored) = stored else {
+        let Some(stored) = self.host.stored(self.chain, slot) else {
             return self.machine.duplicate_confirmed_version(slot);
         };
         let stored = &self.chain[stored];
@@ -422,11 +418,7 @@ fn content(hash: Hash) -> Hash {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{
-        chain::Draft,
-        checker::{Blocker, Violation},
-        config::VotesConfig,
-    };
+    use super::super::{chain::Draft, config::VotesConfig};
     use super::*;
     use std::collections::BTreeSet;
 
@@ -465,29 +457,25 @@ mod tests {
         }
     }
 
-    /// Finality needs node 1, whose version of slot 176 descends from a dead block. Each of the other two honest nodes has
-    /// less than a third of the stake, and votes for its own blocks without a block ID.
     #[test]
-    fn a_leaders_own_vote_frees_the_stranded_node_of_seed_931176() {
-        let play = |leader_ids_from| {
-            let mut world = VotesWorld::new(VotesConfig {
-                seed: 931_176,
-                ..VotesConfig::default()
-            });
-            world.plan.leader_ids_from = leader_ids_from;
-            let slot = world.play();
-            (world.blocker(), world.into_outcome(slot))
-        };
+    fn a_gap_is_found_below_whichever_version_is_stored() {
+        let (mut world, versions) = world();
+        world.receive(0, versions[0][1]);
+        world.hosts[0].wanted.clear();
+        world.receive(0, versions[1][2]);
+        assert!(world.hosts[0].wanted.contains(&versions[0][0]));
+    }
 
-        let (blocker, stuck) = play(u64::MAX);
-        assert!(matches!(stuck.violation, Some(Violation::Stuck { .. })), "{stuck:?}");
-        assert_eq!(blocker, Blocker::WrongParent);
-
-        let (_, freed) = play(260);
-        assert!(
-            freed.violation.is_none() && freed.recovered_in.is_some() && freed.slots < 360,
-            "{freed:?}"
-        );
+    #[test]
+    fn blocks_that_nobody_has_do_not_use_up_the_repair_requests() {
+        let (mut world, versions) = world();
+        let [[oldest, newer @ ..], rivals] = versions;
+        world.hosts[1].have.insert(oldest);
+        world.hosts[0]
+            .wanted
+            .extend(newer.into_iter().chain(rivals).chain([oldest]));
+        world.fetch(0);
+        assert_eq!(world.hosts[0].wanted, BTreeSet::from([oldest]));
     }
 
     #[test]

@@ -121,6 +121,9 @@ impl World {
     /// Pauses a node's process, as `sundog localnet pause` does.
     pub fn pause(&mut self, host: usize) {
         self.hosts[host].faults.pause.get_or_insert_default().is_deliberate = true;
+        if let Some(clock) = &self.hosts[host].process.machine_clock {
+            clock.release();
+        }
     }
 
     /// Takes the CPU from a node's process, as a busy machine does. Unlike a pause, the node is not told.

@@ -139,6 +139,7 @@ impl Play for World {
                 }
                 Effect::Stop { why } => {
                     self.hosts[host].node = None;
+                    self.hosts[host].process.machine_clock = None;
                     self.checkers.tower.died(host);
                     self.hosts[host].process.failure = Some(why);
                 }

@@ -48,7 +48,7 @@ use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_gulfstream::bundles::Submission;
-use sundog_node::{BootError, Done, Input, Job};
+use sundog_node::{BootError, Done, Input, Job, machine_clock};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::{Hash, Now, Slot, transaction::encode_transaction};
 
@@ -69,6 +69,8 @@ pub struct World {
 
     pub(crate) checkers: Checkers,
     faults: ActiveFaults,
+    /// The clock of the nodes that share a machine.
+    clock_table: machine_clock::Table,
     backlogs: Backlogs,
     locations: Locations,
     dns: Dns,
@@ -108,6 +110,7 @@ impl World {
             config,
             hosts,
             genesis,
+            clock_table: machine_clock::table_in_memory(),
             wire: Wire::default(),
             coverage: Coverage::default(),
             backlogs: Backlogs::default(),
@@ -157,6 +160,7 @@ impl World {
         }
 
         let effects = self.hosts[host].start(boot, self.work.verifier.scheme(), now)?;
+        self.hosts[host].join_machine_clock(&self.clock_table);
         self.checkers.node_started(host, &mut self.hosts[host]);
         self.update_saboteur(host);
 

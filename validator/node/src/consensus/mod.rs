@@ -82,6 +82,14 @@ impl Consensus {
         either!(self, protocol => protocol.expected(chain))
     }
 
+    /// Our slot and the time when it was due, if it waits only for the PoH recorder.
+    pub(crate) fn slot_awaiting_hashes(&self, chain: &ChainView<'_>) -> Option<(Slot, Now)> {
+        match self {
+            Self::Tower(tower) => tower.leader.planned_slot().zip(tower.leader.awaits_hashes_since(chain)),
+            Self::Alpenglow(_) => None,
+        }
+    }
+
     /// Whether our finished block must wait before it joins the forks, so that we do not vote for it before we have seen
     /// its rival. Alpenglow's votes lock nothing out, so it never waits.
     pub(crate) fn defers_our_block(&self, slot: Slot, chain: &ChainView<'_>) -> bool {

@@ -5,7 +5,7 @@ use super::Node;
 use crate::{
     consensus::ports::{Input as Consensus, LeaderStep},
     producer::ports::Input as Produce,
-    slot_clock::{Continuity, lap::ClockAnchor, stalls::Elapsed},
+    slot_clock::{Continuity, lap::ClockAnchor, stalls::Elapsed, view::Stopped},
 };
 use sundog_types::Slot;
 
@@ -60,8 +60,16 @@ impl Node {
 
     /// Runs the slot clock. If it has waited, so does every deadline that is counted in slots.
     pub(super) fn advance_clock(&mut self, passed: Elapsed) {
+        let mut stopped = Stopped {
+            time: std::mem::take(&mut self.clock_stopped),
+            own_work: None,
+        };
+        if !stopped.time.is_zero() {
+            stopped.own_work = self.work_due_before(self.now).map(|work| work.slot);
+        }
+
         let expected = self.consensus.expected(chain_view!(self));
-        let delay = self.clock.advance(passed, &expected, clock_view!(self));
+        let delay = self.clock.advance(passed, stopped, &expected, clock_view!(self));
         if delay.is_zero() {
             return;
         }

@@ -52,18 +52,15 @@ macro_rules! clock_view {
         &$crate::slot_clock::view::ClockView {
             now: $node.now,
             config: &$node.config,
-            forks: $node.replayer.forks(),
             root: $node.roots.local,
             leaders: &$node.schedules.leaders,
-            gossip: $node.gossip.table(),
             producing: $node.producer.producing(),
-            confirmed: $node.roots.confirmed,
-            scheduler: &$node.producer.batcher.scheduler,
         }
     };
 }
 
 mod leading;
+mod overdue;
 mod parts;
 mod protocols;
 mod publish;
@@ -119,6 +116,10 @@ pub struct Node {
     pub(crate) running_time: Duration,
     /// Whether the time until the next input is a pause that the user asked for.
     pub(crate) was_paused: bool,
+    /// How long the machine's clock has been stopped since the slot clock last advanced.
+    pub(crate) clock_stopped: Duration,
+    /// The slot that a quorum had voted for when this node last froze a block.
+    pub(crate) quorum_at_last_block: Slot,
     /// When the periodic maintenance last ran.
     pub(crate) maintained: Now,
     /// This queue and `out` are empty between inputs, so they are bounded by the effects of one input.
@@ -310,7 +311,10 @@ impl Node {
             self.gossip.poll_timeout(),
             self.sync.machine.poll_timeout(),
             self.gulfstream.poll_timeout(),
-            self.consensus.poll_timeout(chain_view!(self)),
+            self.consensus
+                .poll_timeout(chain_view!(self))
+                .map(|due| self.clock.wakeup_for(due)),
+            self.next_check_in(),
             self.producer.poll_timeout(producer_view!(self), &self.gulfstream),
             self.storage.poll_timeout(),
             Some(self.publisher.due()),
@@ -358,10 +362,6 @@ impl Node {
         self.lead();
         self.produce(producer::Input::EndEarlyIfDue);
         self.drain();
-
-        if self.producer.batcher.take_heartbeat(self.running_time) && self.clock.sends_heartbeats() {
-            self.gossip.request_heartbeat();
-        }
 
         // A vote is saved only after the block that it is for. For our block, that includes its last shreds.
         if !self.producer.broadcast().is_finishing_block() {
@@ -451,8 +451,9 @@ impl Node {
         self.gulfstream.tracer.unix_ms = now.unix_ms;
 
         // The slot clock is not told of a requested pause, because it would wait as it does for a stall.
-        let was_paused = std::mem::take(&mut self.was_paused);
-        if is_later && !was_paused {
+        if std::mem::take(&mut self.was_paused) {
+            self.clock_stopped = Duration::ZERO;
+        } else if is_later {
             self.advance_clock(passed);
         }
     }
@@ -460,14 +461,12 @@ impl Node {
     fn take_notice(&mut self, notice: Notice) {
         match notice {
             Notice::Paused => self.was_paused = true,
+            Notice::ClockStopped(time) => self.clock_stopped += time,
             Notice::Entrypoints(addresses) => self.gossip.set_entrypoints(self.now, &addresses),
             Notice::ParsedShreds(shreds) => self.turbine.expect(shreds),
             Notice::ForwardOnly { signature, is_set } => self.gulfstream.set_forward_only(signature, is_set),
             Notice::BundleLost(submission) => self.gulfstream.bundles.forfeit(&submission),
-            Notice::Restrictions(restrictions) => {
-                self.config.restrictions = restrictions;
-                self.clock.set_overloaded(restrictions.is_overloaded, self.running_time);
-            }
+            Notice::Restrictions(restrictions) => self.config.restrictions = restrictions,
         }
     }
 }

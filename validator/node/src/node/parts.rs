@@ -123,7 +123,6 @@ impl Node {
                 self.storage
                     .write_durably(batch, WritePurpose::Led(slot), &mut self.out);
             }
-            E::Timed(took) => self.clock.note_batch(self.now, took, self.running_time),
             E::NeedsFooter => {
                 if let Some(bank) = self.producer.block().and_then(|block| block.bank.as_ref())
                     && let Some(footer) = self.consensus.footer(bank, self.now)
@@ -188,6 +187,7 @@ impl Node {
                 self.roots.add_block(self.now, &frozen, &stored.transactions, ended);
                 self.producer.block_inserted(self.now, &frozen, &stored.transactions);
                 self.time_block(&frozen.bank, stats);
+                self.note_quorum();
                 self.storage.unwritten_blocks.push(stored);
 
                 self.consensus(Consensus::Frozen(&frozen));
@@ -197,10 +197,7 @@ impl Node {
                 let out = Outbox::of(|out| self.sync.block_frozen(slot, self.replayer.forks(), out));
                 self.route(out, Self::route_catch_up);
             }
-            E::Timed(slot, took) => {
-                self.producer.batcher.scheduler.replayed(self.now, slot, took);
-                self.clock.note_batch(self.now, took, self.running_time);
-            }
+            E::Timed(slot, took) => self.producer.batcher.scheduler.replayed(self.now, slot, took),
             E::Dead(slot) => {
                 self.consensus(Consensus::Dead(slot));
                 self.advance_ledger_replay(slot);

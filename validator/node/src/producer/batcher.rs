@@ -12,15 +12,10 @@ use sundog_reports::queries::queue::QueueReason;
 use sundog_runtime::{Bank, bank::memory};
 use sundog_types::Slot;
 
-/// A long batch sends no shreds, so its leader shows this often that it has not crashed (protocol/poh.md#slow-blocks).
-const HEARTBEAT_EVERY: Duration = Duration::from_millis(300);
-
 #[derive(Default)]
 pub(crate) struct Batcher {
     pub(crate) scheduler: Scheduler,
     running: Option<RunningBatch>,
-    /// The running time at which the running batch needs its next heartbeat.
-    heartbeat_due: Duration,
     pub(crate) queue: QueueStatus,
 }
 
@@ -61,25 +56,18 @@ impl Batcher {
                     slot,
                     started: view.running_time,
                 });
-                self.heartbeat_due = view.running_time + HEARTBEAT_EVERY;
                 return Some(batch);
             }
         }
         None
     }
 
-    /// Whether a heartbeat is due, which the caller must then send.
-    pub(crate) fn take_heartbeat(&mut self, running_time: Duration) -> bool {
-        let is_due = self.running.is_some() && running_time >= self.heartbeat_due;
-        if is_due {
-            self.heartbeat_due = running_time + HEARTBEAT_EVERY;
-        }
-        is_due
-    }
-
-    /// Reports a batch's costs to the scheduler, even if its block was abandoned meanwhile. Returns how long it took.
-    pub(super) fn executed(&mut self, batch: &ExecutedBatch, view: &ProducerView<'_>) -> Option<Duration> {
-        let RunningBatch { slot, started } = self.running.take_if(|running| running.slot == batch.bank.slot())?;
+    /// Reports a batch's costs to the scheduler, even if its block was abandoned meanwhile.
+    pub(super) fn executed(&mut self, batch: &ExecutedBatch, view: &ProducerView<'_>) {
+        let Some(RunningBatch { slot, started }) = self.running.take_if(|running| running.slot == batch.bank.slot())
+        else {
+            return;
+        };
         let took = view.running_time.saturating_sub(started);
 
         let mut measured = Vec::with_capacity(batch.transactions.len());
@@ -91,7 +79,6 @@ impl Batcher {
             }
         }
         self.scheduler.finished(view.now, slot, measured, took);
-        Some(took)
     }
 
     fn take(

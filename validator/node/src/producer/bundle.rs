@@ -7,7 +7,6 @@ use super::ports::ExecutedBatch;
 use crate::fee_payer::fee_payer_problem;
 use solana_transaction_error::TransactionError;
 use sundog_gulfstream::bundles::{Auction, Candidate};
-use sundog_marks::Mark;
 use sundog_runtime::Bank;
 use sundog_runtime::bank::bundle::{self, Failure, TIP_LAMPORTS_MIN};
 use sundog_types::{Pubkey, RpcSlot};
@@ -31,7 +30,6 @@ pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &
     let success = match bundle::outcome(&batch.bank, &batch.executed) {
         Ok(success) => success,
         Err(failure) if may_be_behind && failure.error == TransactionError::BlockhashNotFound => {
-            Mark::EarlyBundleKept.hit();
             auction.requeue(candidate, slot.next());
             return None;
         }

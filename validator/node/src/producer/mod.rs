@@ -124,6 +124,14 @@ impl BlockProducer {
         }
     }
 
+    /// The slot of our last block and the time when it should end, until its last shred has left.
+    pub(crate) fn unfinished(&self) -> Option<(Slot, Now)> {
+        let slot = self
+            .begun
+            .filter(|_| self.is_busy() || self.broadcast.is_finishing_block())?;
+        Some((slot, self.batcher.scheduler.block_ends()))
+    }
+
     pub(crate) const fn recorder(&self) -> &Recorder {
         &self.recorder
     }
@@ -353,9 +361,7 @@ impl BlockProducer {
     }
 
     fn executed(&mut self, mut batch: ExecutedBatch, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
-        if let Some(took) = self.batcher.executed(&batch, view) {
-            out.push(Effect::Timed(took));
-        }
+        self.batcher.executed(&batch, view);
 
         let slot = batch.bank.slot();
         let Some(block) = self.block.as_mut().filter(|block| block.slot == slot) else {

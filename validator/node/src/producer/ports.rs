@@ -92,8 +92,6 @@ pub(crate) enum Input {
 pub(crate) enum Effect {
     /// Write the mark durably, then respond with [`Input::Marked`].
     MarkLed(Slot),
-    /// A batch took this long to execute.
-    Timed(Duration),
     /// Our block is ready to end with a footer. Respond with [`Input::Seal`].
     NeedsFooter,
     /// Add our block to the forks.

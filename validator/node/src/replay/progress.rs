@@ -94,6 +94,11 @@ impl Replaying {
         matches!(self.stage, Stage::Running)
     }
 
+    /// When its last shred arrived, if it has.
+    pub(crate) fn arrived(&self) -> Option<Now> {
+        self.arrival.map(|arrival| arrival.at)
+    }
+
     pub(super) fn waiting_bytes(&self) -> usize {
         self.batches.iter().map(Bytes::len).sum()
     }

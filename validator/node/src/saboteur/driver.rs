@@ -18,7 +18,7 @@ impl Saboteur {
             skips_leader_slots: node_faults.has(&Fault::Skip) || node_faults.lag().is_some(),
             withholds_tower_votes: node_faults.has(&Fault::Withhold { what: Withheld::Votes }),
             omits_block_ids: node_faults.has(&Fault::Downgrade),
-            is_overloaded: node_faults.cpu_factor().is_some(),
+            is_slowed: node_faults.is_slowed(),
         };
         notify(node, Notice::Restrictions(restrictions));
         self.set_faults(node_faults, node.now, node.clock.slot_time());

@@ -168,9 +168,9 @@ impl Scheduler {
         !self.turns.has_transactions && work.requested_units <= LIGHT_UNITS_MAX
     }
 
-    /// The unconfirmed blocks that a slow leader may still be replaying when its window has passed.
-    pub(crate) fn busy_blocks(&self, now: Now, confirmed: Slot, slot_time: Duration) -> impl Iterator<Item = Slot> {
-        self.debt.outlasting_window(now, confirmed, slot_time)
+    /// When the block that was begun last should end.
+    pub(crate) const fn block_ends(&self) -> Now {
+        self.slot.ends
     }
 
     /// Notes that a batch from this queue is being executed.

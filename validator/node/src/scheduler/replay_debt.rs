@@ -7,7 +7,6 @@ use std::{collections::BTreeSet, time::Duration};
 use sundog_types::{
     Now, Slot,
     bounded::{BoundedMap, Evict},
-    schedule::LEADER_WINDOW_SLOTS,
 };
 
 /// The most blocks whose work is counted. When full, the oldest is forgotten.
@@ -57,19 +56,6 @@ impl ReplayDebt {
                 let has_expired = now.reached(replayed_by.after(slot_time * VOTING_SLOTS));
                 (!has_expired).then_some((*slot, *took))
             })
-    }
-
-    /// Those of them for which the slowest followers would need more than a leader window.
-    pub(crate) fn outlasting_window(
-        &self,
-        now: Now,
-        confirmed: Slot,
-        slot_time: Duration,
-    ) -> impl Iterator<Item = Slot> {
-        let window = slot_time * LEADER_WINDOW_SLOTS as u32;
-        self.unconfirmed(now, confirmed, slot_time)
-            .filter(move |(_, took)| *took * SLOWDOWN_MAX > window)
-            .map(|(slot, _)| slot)
     }
 
     /// Whether a leader that builds on `parent` must wait for the followers before it adds more work.

@@ -194,21 +194,16 @@ fn the_wait_for_a_block_begins_when_the_followers_could_have_replayed_the_one_be
     for slot in [998, 999] {
         scheduler.replayed(at(0), Slot::new(slot), ms(300));
     }
-    let is_busy = |now| scheduler.busy_blocks(at(now), Slot::new(997), ms(400)).count() > 0;
-    assert_eq!([22_399, 22_400].map(is_busy), [true, false]);
-}
-
-#[test]
-fn followers_count_as_busy_with_a_block_that_could_take_them_a_leader_window() {
-    let is_busy = |work_ms, confirmed| {
-        let mut scheduler = begun(&[Transactions]);
-        scheduler.replayed(at(0), Slot::new(999), ms(work_ms));
-        scheduler.busy_blocks(at(0), Slot::new(confirmed), ms(400)).count() > 0
-    };
-    assert_eq!(
-        [is_busy(50, 998), is_busy(51, 998), is_busy(51, 999)],
-        [false, true, false]
+    scheduler.begin_block(
+        SlotPlan {
+            parent: Slot::new(1_000),
+            ends: at(30_000),
+            length: ms(400),
+        },
+        [Transactions],
     );
+    let waits = |now| scheduler.budget(at(now), Transactions, Slot::new(997)).err() == Some(Wait::Followers);
+    assert_eq!([22_399, 22_400].map(waits), [true, false]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! How long a node on its own host waits for a leader's window (protocol/poh.md#separate-hosts).
+//! How long a node on its own host waits for a leader's window (protocol/poh.md#slow-blocks).
 //!
 //! Every leader gets the same extra time, whatever it sends. That time is set by the lateness that over a third of the
 //! stake has shown, so a smaller group cannot raise it. Silence is not lateness, so stake that stays offline or cut off

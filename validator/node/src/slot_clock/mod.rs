@@ -3,10 +3,12 @@
 //! The clock counts slots from a [`ClockAnchor`]. Consensus chooses that anchor: Tower BFT by building on a block, and
 //! Alpenglow by entering a slot. From there the clock runs in real time, except while it has a [`Reason`] to wait. Waiting
 //! moves the anchor, and with it every later slot, so a slow machine skips no slots.
+//!
+//! Nodes that share a machine all wait alike, while the [machine's clock](crate::machine_clock) is stopped. A node on its
+//! own host waits for its own stalls, and as [`slow_blocks`] says.
 
 pub(crate) mod lap;
 pub(crate) mod late_leaders;
-mod overload;
 pub(crate) mod pace;
 mod slow_blocks;
 pub(crate) mod stalls;
@@ -17,17 +19,22 @@ mod waits;
 
 use lap::ClockAnchor;
 use late_leaders::TimedBlock;
-use overload::Overload;
 use pace::SlotTiming;
 use slow_blocks::{Deadlines, SlowBlocks};
 use stalls::Elapsed;
 use std::time::Duration;
 use sundog_cheats::Timeline;
+use sundog_marks::Mark;
 use sundog_reports::telemetry::Hold;
 use sundog_runtime::Bank;
 use sundog_types::{Now, Slot, bounded::before, schedule::Leaders};
-use view::{ClockView, Expected};
+use view::{ClockView, Expected, Stopped};
 use waits::{Reason, RecentWaits, Wait};
+
+/// The least [margin](SlotClock::margin), however short slots are. A node on a shared machine wakes up this often.
+const MARGIN_MIN: Duration = Duration::from_millis(10);
+/// How often a node reads a stopped machine clock, if that has stopped just before one of its timeouts.
+const STOPPED_POLL: Duration = Duration::from_millis(2);
 
 /// How the PoH recorder's hash chain relates to a new parent.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -50,7 +57,8 @@ pub(crate) struct SlotClock {
     /// The waiting for [`Reason::Reserve`] since the last block.
     waited_for_reserve: Duration,
     slow_blocks: SlowBlocks,
-    overload: Overload,
+    /// When the clock last waited for the machine's.
+    stopped_at: Now,
     recent_waits: RecentWaits,
 }
 
@@ -63,7 +71,7 @@ impl SlotClock {
             waited: Duration::ZERO,
             waited_for_reserve: Duration::ZERO,
             slow_blocks: SlowBlocks::default(),
-            overload: Overload::default(),
+            stopped_at: Now::default(),
             recent_waits: RecentWaits::default(),
         }
     }
@@ -79,6 +87,20 @@ impl SlotClock {
     /// The current length of a slot, which feature gates and slow hashing can change.
     pub(crate) fn slot_time(&self) -> Duration {
         self.timing.slot_time()
+    }
+
+    /// How late a block may be before anybody waits for it. Every block is frozen a little after its slot.
+    pub(crate) fn margin(&self) -> Duration {
+        MARGIN_MIN.max(self.slot_time() / 4)
+    }
+
+    /// When to wake up for a timeout that the clock may postpone.
+    pub(crate) fn wakeup_for(&self, due: Now) -> Now {
+        if due.reached(self.stopped_at) {
+            due.max(self.stopped_at.after(STOPPED_POLL))
+        } else {
+            due
+        }
     }
 
     /// The slot whose leader should be producing.
@@ -125,11 +147,6 @@ impl SlotClock {
             .or_else(|| self.recent_waits.diagnosis(now, timeline))
     }
 
-    /// Whether the node may ask the others to wait for its slow block.
-    pub(crate) fn sends_heartbeats(&self) -> bool {
-        !self.overload.is_on()
-    }
-
     /// Starts at the slot after `parent`. That slot begins now, unless the recorder has just produced `parent`. Then it
     /// begins on schedule, or sooner if the recorder is out of step or the policy discards the time that was saved.
     pub(crate) fn start_after(&mut self, parent: &Bank, is_ours: bool, continuity: Continuity, view: &ClockView<'_>) {
@@ -171,27 +188,68 @@ impl SlotClock {
         self.waited -= undone;
     }
 
-    /// Notes how long a batch of transactions took to execute or replay.
-    pub(crate) fn note_batch(&mut self, now: Now, took: Duration, running_time: Duration) {
-        if !self.overload.has_slowed(took, running_time) {
-            self.slow_blocks.note_batch(now, took);
-        }
-    }
-
     pub(crate) fn note_block(&mut self, block: &TimedBlock<'_>, view: &ClockView<'_>) {
-        self.slow_blocks.note_block(block, self.timing.slot_time(), view);
-    }
-
-    pub(crate) const fn set_overloaded(&mut self, is_overloaded: bool, running_time: Duration) {
-        self.overload.set(is_overloaded, running_time);
+        if !view.config.timing.shares_machine {
+            self.slow_blocks.note_block(block, self.timing.slot_time(), view);
+        }
     }
 
     /// Accounts for the time since the last input. Returns how much of it the clock has waited, which counts against no
     /// leader.
-    pub(crate) fn advance(&mut self, passed: Elapsed, expected: &Expected<'_>, view: &ClockView<'_>) -> Duration {
-        let passed = self.overload.filter(passed);
+    pub(crate) fn advance(
+        &mut self,
+        passed: Elapsed,
+        stopped: Stopped,
+        expected: &Expected<'_>,
+        view: &ClockView<'_>,
+    ) -> Duration {
+        let delay = if view.config.timing.shares_machine {
+            let stood_still = self.wait_for_machine(passed, stopped, expected, view.now);
+            let reserve = self.wait_for_reserve(stood_still, expected, view.now);
+            stood_still + reserve.map_or(Duration::ZERO, |wait| wait.time)
+        } else {
+            self.wait_on_own_host(passed, expected, view)
+        };
 
-        // A PoH leader's block can absorb a short stall. The leaders of a large localnet have several in every window.
+        self.anchor.at = self.anchor.at.after(delay);
+        self.waited += delay;
+        // A slot that certificates have opened has begun, however long the node has waited.
+        if self.limit.is_some() {
+            self.anchor.at = self.anchor.at.min(view.now);
+        }
+        delay
+    }
+
+    /// The part of the machine's stopped time during which the next block was overdue. A chain whose blocks come on time
+    /// need not slow down for a node that is late with other work.
+    fn wait_for_machine(&mut self, passed: Elapsed, stopped: Stopped, expected: &Expected<'_>, now: Now) -> Duration {
+        if stopped.time.is_zero() {
+            return Duration::ZERO;
+        }
+        let due = match expected.timeouts {
+            Some(timeouts) => timeouts.slot_end(expected.open),
+            None => self.slot_end(expected.open),
+        };
+        // If the open slot has timed out already, the later slots of its window may not have.
+        let overdue = due.map_or(Duration::MAX, |due| now.since(due.after(self.margin())));
+        let time = stopped.time.min(overdue).min(passed.running + passed.stalled);
+        if time.is_zero() {
+            return time;
+        }
+
+        Mark::MachineClockStopped.hit();
+        let reason = match stopped.own_work {
+            _ if passed.stalled >= time / 2 => Reason::Stall,
+            Some(slot) => Reason::OwnWork(slot),
+            None => Reason::OtherNode(expected.open),
+        };
+        self.recent_waits.add(now, Wait { reason, time });
+        self.stopped_at = now;
+        time
+    }
+
+    fn wait_on_own_host(&mut self, passed: Elapsed, expected: &Expected<'_>, view: &ClockView<'_>) -> Duration {
+        // A PoH leader's block can absorb a short stall.
         let is_absorbed =
             expected.timeouts.is_none() && view.producing.is_some() && passed.stalled <= self.slot_time() / 4;
         let stalled = if is_absorbed { Duration::ZERO } else { passed.stalled };
@@ -201,24 +259,14 @@ impl SlotClock {
             .wait_for_reserve(stalled, expected, view.now)
             .or_else(|| wait_for_hashes(expected, view.now))
             .or_else(|| self.wait_for_slow_block(passed, stalled, expected, view));
+        let Some(wait) = wait else { return stalled };
 
-        let mut delay = stalled;
-        if let Some(wait) = wait {
-            self.recent_waits.add(view.now, wait);
-            delay = match wait.reason {
-                // It lasts up to now, so it includes any stall.
-                Reason::Hashing => wait.time,
-                _ => stalled + wait.time,
-            };
+        self.recent_waits.add(view.now, wait);
+        match wait.reason {
+            // It lasts up to now, so it includes any stall.
+            Reason::Hashing => wait.time,
+            _ => stalled + wait.time,
         }
-
-        self.anchor.at = self.anchor.at.after(delay);
-        self.waited += delay;
-        // A slot that certificates have opened has begun, however long the node has waited.
-        if self.limit.is_some() {
-            self.anchor.at = self.anchor.at.min(view.now);
-        }
-        delay
     }
 
     /// Sets the clock back to the end of the open slot, once it is a whole slot past that.
@@ -251,7 +299,9 @@ impl SlotClock {
             time: passed.stalled,
         };
         self.recent_waits.add(view.now, stall);
-        self.slow_blocks.note_stall(view.now, passed.stalled);
+        if view.config.restrictions.is_slowed {
+            return None;
+        }
 
         let mut last_due = expected.open;
         if expected.timeouts.is_none() {
@@ -268,7 +318,6 @@ impl SlotClock {
             Some(end.after(stalled))
         };
         let deadlines = Deadlines {
-            tip: expected.tip,
             open: expected.open,
             last_due,
             slot_time,

@@ -17,11 +17,12 @@ impl Harness {
             slot: Slot::new(1),
             at: START,
         };
+        let mut fixture = Fixture::with_genesis(&[1_000, 1_000], |genesis| genesis.slots_per_epoch = 64);
+        fixture.config.timing.shares_machine = false;
         Self {
-            fixture: Fixture::with_genesis(&[1_000, 1_000], |genesis| genesis.slots_per_epoch = 64),
+            fixture,
             clock: SlotClock::new(anchor, limit.map(Slot::new), SLOT),
             expected: Expected {
-                tip: Slot::ZERO,
                 open: anchor.slot,
                 timeouts: None,
                 is_saving_slots: false,
@@ -37,7 +38,25 @@ impl Harness {
             stalled: SLOT * stalled_slots,
         };
         self.fixture.now = self.fixture.now.after(passed.running + passed.stalled);
-        self.clock.advance(passed, &self.expected, &self.fixture.clock_view())
+        self.clock
+            .advance(passed, Stopped::default(), &self.expected, &self.fixture.clock_view())
+    }
+
+    /// The same on a shared machine whose clock was stopped for a part of that time, in milliseconds.
+    fn pass_on_machine(&mut self, passed_ms: u64, stopped_ms: u64) -> u128 {
+        let passed = Elapsed {
+            running: Duration::from_millis(passed_ms),
+            stalled: Duration::ZERO,
+        };
+        let stopped = Stopped {
+            time: Duration::from_millis(stopped_ms),
+            own_work: None,
+        };
+        self.fixture.config.timing.shares_machine = true;
+        self.fixture.now = self.fixture.now.after(passed.running);
+        self.clock
+            .advance(passed, stopped, &self.expected, &self.fixture.clock_view())
+            .as_millis()
     }
 
     fn slot(&self) -> u64 {
@@ -72,6 +91,25 @@ fn the_clock_waits_during_a_stall_and_catching_up_takes_back_no_more_than_that()
     harness.clock.catch_up(100);
     assert_eq!(harness.slot(), 4);
     assert!(!harness.clock.can_catch_up());
+}
+
+#[test]
+fn on_a_shared_machine_the_clock_waits_only_while_a_block_is_overdue_and_the_machines_clock_is_stopped() {
+    let mut harness = Harness::new(None);
+    assert_eq!(harness.pass_on_machine(300, 300), 0);
+    assert_eq!(harness.pass_on_machine(1_000, 1_000), 800);
+    assert_eq!(harness.pass_on_machine(1_000, 0), 0);
+    assert_eq!(harness.pass_on_machine(1_000, 700), 700);
+    assert_eq!(harness.slot(), 5);
+}
+
+#[test]
+fn a_timeout_that_a_stopped_clock_has_nearly_reached_is_not_polled_at_once() {
+    let mut harness = Harness::new(None);
+    harness.pass_on_machine(1_000, 1_000);
+    let after = |us| harness.fixture.now.after(Duration::from_micros(us));
+    let wakeups = [START, after(1), after(5_000)].map(|due| harness.clock.wakeup_for(due));
+    assert_eq!(wakeups, [START, after(2_000), after(5_000)]);
 }
 
 #[test]

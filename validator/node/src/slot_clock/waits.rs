@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 use sundog_cheats::Timeline;
-use sundog_reports::telemetry::{Cause, Hold};
+use sundog_reports::telemetry::{Cause, FOR_ANOTHER_NODE, Hold};
 use sundog_types::{Now, Slot};
 
 /// Slots are slow if the clock stood still for half of this many seconds.
@@ -19,8 +19,8 @@ pub(super) enum Reason {
     Hashing,
     /// This node is producing or replaying the block of this slot.
     OwnWork(Slot),
-    /// The leader of this slot shares our machine, and is working on its block.
-    Leader(Slot),
+    /// Another node on this machine is overdue with its work, while the block of this slot is expected.
+    OtherNode(Slot),
     /// Over a third of the stake has been late, so every window gets extra time.
     LateStake,
 }
@@ -98,7 +98,7 @@ impl RecentWaits {
             Reason::Reserve => return None,
             Reason::Hashing => "for its Proof of History to catch up".to_owned(),
             Reason::OwnWork(slot) => format!("for its own work on blocks, last on slot {}", timeline.rpc_slot(slot)),
-            Reason::Leader(slot) => format!("for slow leaders, last for that of slot {}", timeline.rpc_slot(slot)),
+            Reason::OtherNode(slot) => format!("{FOR_ANOTHER_NODE}, last in slot {}", timeline.rpc_slot(slot)),
             Reason::LateStake => "because over a third of the stake is late with its blocks".to_owned(),
         };
         let seconds = total.as_secs().min(WINDOW_SECONDS);
@@ -129,12 +129,12 @@ mod tests {
             assert_eq!(text(&slow, tenth * 100), None);
         }
         for tenth in 601..=1_200 {
-            slow.add(at(tenth * 100), wait(Reason::Leader(Slot::new(tenth)), 60));
+            slow.add(at(tenth * 100), wait(Reason::OtherNode(Slot::new(tenth)), 60));
             slow.add(at(tenth * 100), wait(Reason::Stall, 20));
             assert!(slow.waits.len() as u64 <= 2 * WINDOW_SECONDS);
         }
 
-        let expected = "waited 7 of the last 10 s for slow leaders, last for that of slot 1200";
+        let expected = "waited 7 of the last 10 s for another node on this machine, last in slot 1200";
         assert_eq!(text(&slow, 120_000).as_deref(), Some(expected));
         assert_eq!(text(&slow, 125_000), None);
     }

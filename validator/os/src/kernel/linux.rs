@@ -6,7 +6,12 @@ use rustix::{
     param::page_size,
     process::{Pid, Signal, getpid, getpriority_process, set_parent_process_death_signal, setpriority_process},
 };
-use std::{fs, io, os::unix::process::CommandExt as _, path::Path, process::Command};
+use std::{
+    fs, io,
+    os::unix::process::CommandExt as _,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 /// A thread this much nicer has half the weight of a normal one. It yields to every process on the machine, not only to
 /// our other threads, so a larger value lets a busy test runner starve RPC.
@@ -101,6 +106,15 @@ impl Backend for Linux {
 
     fn is_running(pid: u32) -> bool {
         stat(pid).is_some_and(|fields| fields.first().is_some_and(|state| state != "Z" && state != "X"))
+    }
+
+    fn is_awake(pid: u32) -> bool {
+        let is_idle = |state: &String| matches!(state.as_str(), "Z" | "X" | "T" | "t");
+        stat(pid).is_some_and(|fields| fields.first().is_some_and(|state| !is_idle(state)))
+    }
+
+    fn memory_directory() -> PathBuf {
+        PathBuf::from("/dev/shm")
     }
 
     fn send_to_drive(file: &fs::File) -> io::Result<()> {

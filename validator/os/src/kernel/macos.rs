@@ -2,7 +2,7 @@
 #![allow(unsafe_code)]
 
 use super::Backend;
-use std::{fs::File, io, os::fd::AsRawFd as _, process::Command};
+use std::{fs::File, io, os::fd::AsRawFd as _, path::PathBuf, process::Command};
 use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System};
 
 pub(crate) struct MacOs;
@@ -41,6 +41,15 @@ impl Backend for MacOs {
 
     fn is_running(pid: u32) -> bool {
         inspect(pid, Process::status).is_some_and(|status| status != ProcessStatus::Zombie)
+    }
+
+    fn is_awake(pid: u32) -> bool {
+        inspect(pid, Process::status)
+            .is_some_and(|status| !matches!(status, ProcessStatus::Zombie | ProcessStatus::Stop))
+    }
+
+    fn memory_directory() -> PathBuf {
+        std::env::temp_dir()
     }
 
     fn send_to_drive(file: &File) -> io::Result<()> {

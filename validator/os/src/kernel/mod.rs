@@ -14,8 +14,12 @@ pub mod memory;
 pub mod parent;
 pub mod priority;
 pub mod process;
+pub mod shared_memory;
 pub mod stdio;
 pub mod thread;
+mod uptime;
+
+pub use uptime::uptime_us;
 
 #[cfg(target_os = "linux")]
 pub(crate) use linux::Linux as System;
@@ -25,7 +29,7 @@ pub(crate) use macos::MacOs as System;
 #[cfg(not(any(target_os = "linux", target_os = "macos")))]
 compile_error!("Sundog runs on Linux and macOS; on Windows, use WSL 2");
 
-use std::{fs::File, io, process::Command};
+use std::{fs::File, io, path::PathBuf, process::Command};
 
 /// The name of this machine, or of its container.
 #[must_use]
@@ -52,6 +56,12 @@ pub(crate) trait Backend {
 
     /// Whether a process exists and is not a zombie.
     fn is_running(pid: u32) -> bool;
+
+    /// Whether it is not stopped by a signal or a debugger either.
+    fn is_awake(pid: u32) -> bool;
+
+    /// A directory for small files that processes map. It is in memory if the system has such a one.
+    fn memory_directory() -> PathBuf;
 
     /// Calls `fsync`.
     fn send_to_drive(file: &File) -> io::Result<()>;

@@ -40,20 +40,29 @@ pub fn is_running(pid: u32) -> bool {
     System::is_running(pid)
 }
 
+/// Whether a process exists, has not ended, and is not stopped by a signal or a debugger.
+#[must_use]
+pub fn is_awake(pid: u32) -> bool {
+    System::is_awake(pid)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_process_runs_until_it_is_killed() {
+    fn a_process_is_awake_until_it_is_stopped_and_runs_until_it_is_killed() {
         let mut child = std::process::Command::new("sleep")
             .arg("600")
             .spawn()
             .expect("there is `sleep`");
-        assert!(is_running(child.id()));
+        assert!(is_awake(child.id()));
+        suspend(child.id()).expect("it is ours");
+        assert!(is_running(child.id()) && !is_awake(child.id()));
+
         signal(child.id(), Signal::KILL).expect("it runs");
         child.wait().expect("it is ours");
-        assert!(!is_running(child.id()));
+        assert!(!is_running(child.id()) && !is_awake(child.id()));
     }
 
     #[test]

@@ -5,6 +5,8 @@ use std::fmt;
 
 /// [`Cause::SkippedSlots`] looks at this many slots.
 pub const SKIP_WINDOW_SLOTS: u64 = 48;
+/// What a hold for [`Cause::SlowSlots`] says if its own node is not the slow one.
+pub const FOR_ANOTHER_NODE: &str = "for another node on this machine";
 
 /// Something that keeps a node or a cluster from making progress. Root causes sort before their symptoms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -28,6 +30,8 @@ pub enum Cause {
     Starting,
     /// A lockout that expires soon enough to wait for it.
     Lockout,
+    /// Alpenglow's timeouts have grown for lack of finality, and one of them is running.
+    LongTimeout,
     /// The node cannot leave its fork: it lacks a switch proof, or waiting will not end its lockout.
     SplitVotes,
     VoteThreshold,

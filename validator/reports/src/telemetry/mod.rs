@@ -36,7 +36,7 @@ pub use diagnosis::{Condition, Diagnosis, Finding};
 pub use diagnosis_history::DiagnosisHistory;
 pub use failures::{Failure, Failures};
 pub use glance::{Glance, Row};
-pub use hold::{Cause, Duty, Hold, SKIP_WINDOW_SLOTS};
+pub use hold::{Cause, Duty, FOR_ANOTHER_NODE, Hold, SKIP_WINDOW_SLOTS};
 pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Totals};
 pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, NoteKind, Pace, State, Vote};

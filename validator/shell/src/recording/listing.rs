@@ -67,6 +67,10 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
                 show(elapsed, plain("diversion", format!("{step} {signature}")));
             }
             Record::Pause => show(elapsed, plain("pause", "the user paused the node".to_owned())),
+            Record::ClockStopped(time) => {
+                let millis = time.as_secs_f64() * 1_000.0;
+                show(elapsed, plain("clock", format!("stopped for {millis:.3} ms")));
+            }
             Record::Entrypoints(addresses) => show(elapsed, plain("entrypoints", format!("{addresses:?}"))),
             Record::Timing(timing) => {
                 let machine = if timing.shares_machine {

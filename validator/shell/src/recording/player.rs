@@ -152,6 +152,7 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
             }
             Some(Record::Diversion(diversion)) => round.diversions.push(diversion.into()),
             Some(Record::Pause) => round.notices.push(Notice::Paused),
+            Some(Record::ClockStopped(time)) => round.notices.push(Notice::ClockStopped(time)),
             Some(Record::Entrypoints(addresses)) => round.notices.push(Notice::Entrypoints(addresses)),
             Some(Record::Full) => break Ending::Full,
             Some(_) => bail!("it is damaged"),

@@ -144,6 +144,7 @@ impl Writer {
         for notice in &round.notices {
             match notice {
                 Notice::Paused => self.write(&Record::Pause),
+                Notice::ClockStopped(time) => self.write(&Record::ClockStopped(*time)),
                 Notice::Entrypoints(addresses) => self.write(&Record::Entrypoints(addresses.clone())),
                 // A replay parses the shreds itself, and derives the remaining notices from the recorded faults.
                 _ => {}

@@ -338,8 +338,9 @@ settings! {
     /// Size in mebibytes at which the file of --log is rotated to FILE.1, or to the next number if another program has
     /// written that. 0 leaves rotation to such a program. Default: 32, or 0 under the name `agave-validator`.
     log_mib: u32 as "MIB";
-    /// Whether all validators of the cluster run on this machine. The node then waits for a slow leader, because the next
-    /// one would be as slow. Otherwise it skips that leader, as on Solana. Default: false.
+    /// Whether all validators of the cluster run on this machine. They then share a clock, which stops while one of them is
+    /// slow. They must run as one user, and in one container if any. Otherwise a slow leader is skipped, as on Solana.
+    /// Default: false.
     shared_machine: bool as "BOOL" = false;
     /// The address of a key whose `sundog console` may command this node over mutual TLS. Faults also need `faults`.
     /// Repeat the flag, or separate with commas. Default: none, and the operator port stays closed.

@@ -121,6 +121,8 @@ struct Totals {
     faults: BTreeMap<&'static str, u64>,
     paths: BTreeMap<String, u64>,
     marks: MarkCounts,
+    /// How many seeds reached every mark and path that their plan names.
+    reached_case: u64,
     minority_excess_ms: u64,
     /// The episodes that the first failure needs.
     shrunk_episodes: Option<Vec<usize>>,
@@ -136,6 +138,7 @@ impl Totals {
             *self.paths.entry(path.clone()).or_default() += u64::from(*is_reached);
         }
         self.marks.add(outcome.marks);
+        self.reached_case += u64::from(plan.is_reached_by(&outcome));
         self.minority_excess_ms = self.minority_excess_ms.max(outcome.minority_excess_ms);
 
         self.seeds += 1;
@@ -254,12 +257,11 @@ fn search(args: &StressArgs, plans: &Plans, seeds: &Range<u64>) -> anyhow::Resul
     }
     sweep.finish();
 
-    let required = plans.plan(seeds.start).marks;
     if args.json {
         say_json(&totals);
     } else {
         totals.print(plans);
-        totals.print_marks(&required);
+        totals.print_marks(&plans.plan(seeds.start).marks);
         if args.all_faults {
             totals.print_reach();
         }
@@ -276,10 +278,10 @@ fn search(args: &StressArgs, plans: &Plans, seeds: &Range<u64>) -> anyhow::Resul
     });
     sweep.verdict(repeat)?;
 
-    // A shard runs only some of the seeds, and may get none.
-    let missed = required.iter().find(|mark| totals.marks.of(**mark) == 0);
-    match missed.filter(|_| totals.seeds > 0) {
-        Some(mark) => bail!("no seed hit the mark {}, so the plan does not reach its case", mark.name()),
-        None => Ok(()),
-    }
+    // A shard may get no seeds at all.
+    ensure!(
+        totals.reached_case > 0 || totals.seeds == 0,
+        "no seed reached all of the plan's marks and paths; `--seed N --json` lists those of one seed"
+    );
+    Ok(())
 }

@@ -129,6 +129,11 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_alpenglow_halt_points_to_its_scenario() {
+        assert!(example_of(HaltCause::Deadlock).ends_with("`sundog scenario run halts/offline-tiebreaker`"));
+    }
+
+    #[test]
     fn the_most_common_cause_comes_first_and_the_counts_add_up_after_a_resume() {
         let mut search = Search::default();
         search.halted = 10;

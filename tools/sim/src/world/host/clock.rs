@@ -1,6 +1,6 @@
 //! The clocks of one host, which may be wrong.
 //!
-//! Tlocal are three kinds of time. *World* time is the simulator's. *Local* time is what the host's clocks show, and
+//! There are three kinds of time. *World* time is the simulator's. *Local* time is what the host's clocks show, and
 //! differs by an offset. *PoH* time is what its recorder sees, and runs faster or slower to model another hash rate.
 
 use sundog_types::Now;

@@ -11,9 +11,12 @@ use crate::{
 };
 use rand::Rng as _;
 use solana_signer::Signer as _;
-use std::{sync::Arc, time::Duration};
+use std::{num::NonZeroU64, sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
-use sundog_node::{Boot, BootError, Effect, Input, Notice, Retention, Saboteur, SyncBounds, Timing, Voter};
+use sundog_node::{
+    Boot, BootError, Effect, Input, Notice, Retention, Saboteur, SyncBounds, Timing, Voter,
+    machine_clock::{MachineClock, Table},
+};
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::{
@@ -33,6 +36,8 @@ pub(crate) struct Process {
     /// How long the recorder may let ticks pile up, with real timers.
     pub(super) poh_slack: Duration,
     pub(super) hashing: Hashing,
+    /// `None` on separate hosts, and while the node is down.
+    pub(crate) machine_clock: Option<MachineClock>,
 }
 
 impl Host {
@@ -100,6 +105,32 @@ impl Host {
         Ok(effects)
     }
 
+    /// Lets the node share a clock with the others, unless it has a host of its own.
+    pub(crate) fn join_machine_clock(&mut self, table: &Table) {
+        // The world releases the entry of a node that ends or is paused, so no entry needs an owner of its own.
+        let join = || MachineClock::join(Arc::clone(table), NonZeroU64::MIN, |_| false);
+        self.process.machine_clock = (!self.process.setup.separate_hosts).then(join);
+    }
+
+    /// Tells the node how long the machine's clock has been stopped since it last ran.
+    fn read_machine_clock(&mut self, now: Now) {
+        let Some(clock) = &mut self.process.machine_clock else {
+            return;
+        };
+        let stopped = clock.take_stopped(now.mono_us, |_| true);
+        if !stopped.is_zero() {
+            self.notify(now, Notice::ClockStopped(stopped));
+        }
+    }
+
+    /// Makes the machine's clock stop when the node is next overdue.
+    fn limit_machine_clock(&self, now: Now) {
+        if let Some((clock, node)) = self.process.machine_clock.as_ref().zip(self.node.as_ref()) {
+            let from = node.overdue_from().map(|from| self.faults.clock.world_time(from));
+            clock.stop_at(now.mono_us, from.map(|from| from.mono_us), |_| true);
+        }
+    }
+
     /// Gives the node a notice, if it runs.
     pub(crate) fn notify(&mut self, now: Now, notice: Notice) {
         if let Some(node) = &mut self.node {
@@ -111,6 +142,7 @@ impl Host {
     pub(crate) fn power_off(&mut self) {
         self.node = None;
         self.recorder = None;
+        self.process.machine_clock = None;
         self.faults.pause = None;
         self.cpu.loaded.clear();
         self.store.crash();
@@ -201,6 +233,7 @@ impl Machine for Host {
     type Effect = Effect;
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
+        self.read_machine_clock(now);
         let Some(node) = &mut self.node else { return };
         let local_now = self.faults.clock.read(now);
         self.faults.saboteur.handle(node, local_now, input, out);
@@ -214,6 +247,7 @@ impl Machine for Host {
         {
             self.faults.saboteur.handle_timeout(node, local_now, out);
         }
+        self.limit_machine_clock(now);
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
@@ -232,11 +266,13 @@ impl Machine for Host {
             }
         }
 
+        self.read_machine_clock(now);
         let Some(node) = &mut self.node else { return };
         for tick in ticks {
             self.faults.saboteur.handle(node, local_now, Input::Poh(tick), out);
         }
         self.faults.saboteur.handle_timeout(node, local_now, out);
+        self.limit_machine_clock(now);
     }
 
     fn poll_timeout(&self) -> Option<Now> {

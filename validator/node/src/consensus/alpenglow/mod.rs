@@ -204,10 +204,8 @@ impl Alpenglow {
     }
 
     pub(super) fn expected(&self, chain: &ChainView<'_>) -> Expected<'_> {
-        let tip = self.tip(chain);
         Expected {
-            tip,
-            open: self.votor.current().max(tip.next()),
+            open: self.votor.current().max(self.tip(chain).next()),
             timeouts: Some(&self.votor),
             is_saving_slots: false,
             awaits_hashes_since: None,

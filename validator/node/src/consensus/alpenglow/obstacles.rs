@@ -12,16 +12,19 @@ use crate::consensus::{
 use std::time::Duration;
 use sundog_cheats::Timeline;
 use sundog_reports::telemetry::{Cause, Duty};
-use sundog_types::{ConsensusKind, Pubkey};
+use sundog_types::{ConsensusKind, Pubkey, schedule::LEADER_WINDOW_SLOTS};
 
 /// A stalled validator repeats its votes every few seconds, so one that is silent for this long is out of reach.
 const SILENCE: Duration = Duration::from_secs(5);
+/// A timeout is reported if it is this much longer than a leader window.
+const LONG_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Alpenglow {
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
         let mut obstacles = Vec::new();
         obstacles.extend(self.invalid_block(timeline));
         obstacles.extend(self.silent_stake(chain));
+        obstacles.extend(self.long_timeout(chain, timeline));
 
         let mut add = |cause, why: String| obstacles.push(Obstacle::to(Duty::Vote, cause, why));
         if let Some(wait) = &chain.cluster.wait {
@@ -100,6 +103,24 @@ impl Alpenglow {
         }
         let what = format!("cannot replay the certified slot {rpc_slot}");
         Some(Obstacle::observed(Cause::InvalidBlock, what))
+    }
+
+    /// A timeout that has grown so long that the cluster looks halted, although it goes on once the time is up.
+    fn long_timeout(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Option<Obstacle> {
+        let expires = self.votor.next_timeout()?;
+        let window = chain.clock.slot_time() * LEADER_WINDOW_SLOTS as u32;
+        let length = expires.since(chain.clock.anchor().at);
+        if length < window + LONG_TIMEOUT {
+            return None;
+        }
+
+        // The time that is left would change the text every second, and the log has a line for each new text.
+        let what = format!(
+            "waits up to {} s for the block of slot {}, because timeouts grow while nothing is finalized",
+            length.as_secs(),
+            timeline.rpc_slot(self.votor.current())
+        );
+        Some(Obstacle::observed(Cause::LongTimeout, what))
     }
 
     /// Stake that has sent nothing during a stall, if the rest cannot make a certificate.

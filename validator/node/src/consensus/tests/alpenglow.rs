@@ -91,6 +91,40 @@ fn begun_after(notarized: &[BlockRef], skipped: std::ops::Range<u64>) -> Option<
 }
 
 #[test]
+fn a_vote_in_a_skipped_window_does_not_take_processed_back() {
+    let mut harness = follower();
+    for slot in [5, 3] {
+        harness.replayed(block(slot, 1), 0);
+        harness.apply(sundog_votor::Effect::Sign(Vote::Notarize(block(slot, 1))));
+    }
+    assert_eq!(
+        harness.call(|consensus, chain, _| consensus.processed(chain)),
+        Slot::new(5)
+    );
+}
+
+#[test]
+fn a_backed_off_timeout_is_reported_until_it_expires() {
+    let rules = GenesisRules::new(Rules::default()).with_alpenglow();
+    let short_epochs = boot(rules, &[1_000], |genesis| genesis.slots_per_epoch = 64);
+    let mut harness = Harness::new(Fixture::of(short_epochs));
+    let report = |harness: &mut Harness| {
+        let obstacles = harness.call(|consensus, chain, _| consensus.obstacles(chain, &Timeline::default()));
+        let timeout = obstacles.iter().find(|obstacle| obstacle.cause == Cause::LongTimeout)?;
+        Some(timeout.diagnosis().text)
+    };
+    assert_eq!(report(&mut harness), None);
+
+    harness.certify((1..56).map(Slot::new).map(Claim::Skip));
+    harness.wait(6_000);
+    let text = report(&mut harness).expect("the timeout has doubled four times");
+    assert!(text.starts_with("waits up to 7 s for the block of slot 56"), "{text}");
+
+    harness.wait(3_000);
+    assert_eq!(report(&mut harness), None);
+}
+
+#[test]
 fn a_leader_builds_on_the_oldest_ready_parent_that_it_has_replayed() {
     assert_eq!(
         begun_after(&[block(3, 1), block(2, 1), block(1, 1)], 2..4),

@@ -3,7 +3,10 @@
 use super::*;
 use crate::{
     replay::{bank_forks::Block, progress::Replaying},
-    slot_clock::{stalls::Elapsed, view::Expected},
+    slot_clock::{
+        stalls::Elapsed,
+        view::{Expected, Stopped},
+    },
 };
 use std::time::Duration;
 
@@ -22,13 +25,13 @@ fn slots_led(change: impl FnOnce(&mut Harness)) -> Vec<u64> {
 
 fn stall(harness: &mut Harness) {
     let fixture = &mut harness.fixture;
+    fixture.config.timing.shares_machine = false;
     let slot_time = fixture.clock.slot_time();
     let passed = Elapsed {
         running: Duration::ZERO,
         stalled: 2 * slot_time,
     };
     let expected = Expected {
-        tip: Slot::ZERO,
         open: Slot::new(1),
         timeouts: None,
         is_saving_slots: false,
@@ -39,7 +42,7 @@ fn stall(harness: &mut Harness) {
     let mut clock = harness
         .consensus
         .first_clock(Slot::ZERO, crate::fixture::START, slot_time);
-    let delay = clock.advance(passed, &expected, &fixture.clock_view());
+    let delay = clock.advance(passed, Stopped::default(), &expected, &fixture.clock_view());
     fixture.clock = clock;
     harness.handle(Input::ClockWaited(delay));
 }

@@ -203,6 +203,54 @@ fn tower_confirms_the_version_that_a_supermajority_votes_for_and_dumps_any_other
 }
 
 #[test]
+fn a_confirmed_block_extends_the_leader_schedule_only_if_that_is_short() {
+    let extends = |slots_per_epoch| {
+        let fixture = Fixture::with_genesis(&[1_000_000, 1], |genesis| genesis.slots_per_epoch = slots_per_epoch);
+        let mut harness = Harness::new(fixture);
+        let hash = harness.freeze(1, 0);
+        harness.vote(&[(1, 1)], hash);
+        harness.take(|effect| match effect {
+            Effect::ExtendSchedule(bank) => Some(bank.slot().get()),
+            _ => None,
+        })
+    };
+    assert_eq!([32, 8_192].map(extends), [vec![1], vec![]]);
+}
+
+#[test]
+fn a_leader_waits_for_its_first_vote_to_land_unless_it_is_told_not_to() {
+    let waits = |leads_without_vote| {
+        let mut fixture = Fixture::new(&[3_000, 1_000]);
+        fixture.config.leads_without_vote = leads_without_vote;
+        let mut harness = Harness::new(fixture);
+        harness.vote(&[(5, 1)], Hash::default());
+        harness.handle(Input::Maintain);
+
+        let obstacles = harness.call(|consensus, chain, _| consensus.obstacles(chain, &Timeline::default()));
+        obstacles
+            .iter()
+            .any(|obstacle| obstacle.diagnosis().text.contains("none of its votes has landed"))
+    };
+    assert_eq!([false, true].map(waits), [true, false]);
+}
+
+#[test]
+fn a_leader_stops_waiting_for_a_fork_that_it_gets_no_closer_to() {
+    let mut harness = Harness::new(Fixture::new(&[1_000, 1_000]));
+    harness.vote(&[(500, 1)], Hash::default());
+    let mut leads_within = |slots| {
+        harness.begun.clear();
+        for _ in 0..slots {
+            harness.fixture.now = harness.fixture.now.after(harness.fixture.clock.slot_time());
+            harness.handle(Input::Maintain);
+            harness.handle(Input::Timeout);
+        }
+        !harness.begun.is_empty()
+    };
+    assert_eq!([leads_within(16), leads_within(48)], [false, true]);
+}
+
+#[test]
 fn a_vote_beyond_the_leader_schedule_requests_repair_of_the_last_scheduled_slots() {
     let mut harness = Harness::new(Fixture::with_genesis(&[1_000, 1], |genesis| {
         genesis.slots_per_epoch = 32

@@ -117,9 +117,13 @@ impl Leader {
         }
     }
 
+    pub(crate) fn planned_slot(&self) -> Option<Slot> {
+        self.plan.map(|plan| plan.slot)
+    }
+
     /// When our slot was due, if it waits for the PoH recorder. After a restart of the whole cluster it never does, because
     /// the recorder makes the missing ticks only when the slot begins.
-    pub(super) fn awaits_hashes_since(&self, chain: &ChainView<'_>) -> Option<Now> {
+    pub(crate) fn awaits_hashes_since(&self, chain: &ChainView<'_>) -> Option<Now> {
         let plan = self.plan?;
         let is_late = plan.stage == Stage::Due && chain.producer.recorder().is_late_for(plan.slot);
         if is_late && self.resumed_from.is_none() {

@@ -184,7 +184,6 @@ impl TowerBft {
             .slot_end(tip.next())
             .is_some_and(|end| chain.now.since(end) > chain.clock.slot_time());
         Expected {
-            tip,
             open: tip.next(),
             timeouts: None,
             is_saving_slots: is_overdue && self.is_saving_slots(chain),

@@ -151,7 +151,9 @@ fn stake_of(voters: &[(Slot, u64)]) -> u128 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{Fixture, empty_block};
+    use crate::fixture::{Fixture, block_with, empty_block};
+    use solana_signer::Signer as _;
+    use sundog_types::vote::{VoteOnWire, tower_sync_transaction};
 
     /// Whether these last votes, with their percentages of the stake, are tied for a node that builds on slot 1.
     /// Slots 1, 2 and 3 are children of the root, and slot 4 is a child of slot 2.
@@ -172,6 +174,38 @@ mod tests {
         assert!(!are_tied(&[(1, 39), (2, 36)]));
         assert!(!are_tied(&[(1, 36), (2, 39)]));
         assert!(!are_tied(&[(1, 36)]));
+    }
+
+    #[test]
+    fn the_landed_lockouts_of_an_absent_validator_break_a_tie() {
+        let mut fixture = Fixture::new(&[400, 300, 300]);
+        for (slot, parent) in [(1, 0), (2, 0), (3, 1)] {
+            assert!(fixture.forks.insert(empty_block(&fixture.forks, slot, parent)));
+        }
+
+        // The vote for slot 1 locks its voter out of slot 2. It lands in slot 4, but not in slot 3.
+        let (identity, voter) = &fixture.keys[0];
+        let voted = &fixture.forks.get(Slot::new(1)).unwrap().bank;
+        let vote = VoteOnWire {
+            vote_account: voter.pubkey(),
+            slots: vec![(1, 1)],
+            root: None,
+            hash: voted.hash(),
+            block_id: Default::default(),
+            timestamp: None,
+            switch: false,
+        };
+        let transaction = tower_sync_transaction(&vote, voted.last_blockhash(), identity, voter);
+        let total = voted.current_epoch_stakes().total();
+        assert!(
+            fixture
+                .forks
+                .insert(block_with(&fixture.forks, 4, 1, vec![transaction]))
+        );
+
+        let voters = [1, 2].map(|slot| (Slot::new(slot), total * 3 / 10));
+        let is_tied_on = |tip| is_tied(Slot::new(tip), voters.to_vec(), total, &fixture.chain());
+        assert_eq!([3, 4].map(is_tied_on), [true, false]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Collects what is wrong with a cluster.
 
 use super::{Finding, Progress};
-use crate::telemetry::{Cause, Glance, Hold, SKIP_WINDOW_SLOTS};
+use crate::telemetry::{Cause, FOR_ANOTHER_NODE, Glance, Hold, SKIP_WINDOW_SLOTS};
 use std::collections::BTreeMap;
 use sundog_types::{ConsensusKind, compact::CompactSort};
 
@@ -106,8 +106,11 @@ impl Glance {
         let is_explained = found.iter().any(|finding| finding.cause <= Cause::InjectedFault);
         found.extend(skips.filter(|_| !is_explained && !is_halted && progress.calm_slots >= SKIP_WINDOW_SLOTS));
 
-        // Nodes wait for each other, so the first one's reason is enough.
-        let slow = found.iter().find(|finding| finding.cause == Cause::SlowSlots).cloned();
+        // Nodes wait for each other, so one reason is enough. It comes from a node that is slow itself, if any says so.
+        let slow = found.iter().filter(|finding| finding.cause == Cause::SlowSlots);
+        let slow = slow
+            .min_by_key(|finding| finding.text.contains(FOR_ANOTHER_NODE))
+            .cloned();
         found.retain(|finding| finding.cause != Cause::SlowSlots);
         found.extend(slow);
 

@@ -17,7 +17,7 @@ pub(crate) struct Progress {
     pub finalized: u64,
     pub unconfirmed_slots: u64,
     unfinalized_slots: u64,
-    /// Slots since anything happened that could end a halt: a change of faults, a lockout running down, or bulk sync.
+    /// Slots since anything happened that could end a halt: a change of faults, a lockout or timeout running down, or bulk sync.
     pub idle_slots: u64,
     /// Slots since the faults last changed.
     pub calm_slots: u64,
@@ -45,7 +45,7 @@ impl Progress {
         let waits = state
             .holds
             .iter()
-            .any(|hold| matches!(hold.cause, Cause::Lockout | Cause::Behind));
+            .any(|hold| matches!(hold.cause, Cause::Lockout | Cause::LongTimeout | Cause::Behind));
         self.unconfirmed_slots = count(self.unconfirmed_slots, confirms);
         self.unfinalized_slots = count(self.unfinalized_slots, state.finalized != self.finalized);
         self.idle_slots = count(self.idle_slots, confirms || waits);

@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
     queries::NodeId,
-    telemetry::{About, Batch, Hold, Member, Note, NoteKind, State},
+    telemetry::{About, Batch, FOR_ANOTHER_NODE, Hold, Member, Note, NoteKind, State},
 };
 use sundog_faults::status::Network;
 
@@ -208,6 +208,37 @@ fn slow_slots_degrade_a_cluster_and_do_not_explain_a_halt_alone() {
 
     advance(&mut glance, 100, 59, Some(Cause::SlowSlots));
     assert_eq!(causes(&glance), [Cause::NoProgress, Cause::SlowSlots]);
+}
+
+#[test]
+fn slow_slots_are_reported_by_the_node_that_the_others_wait_for() {
+    let mut glance = localnet();
+    let texts = [FOR_ANOTHER_NODE, FOR_ANOTHER_NODE, "for its own work"];
+    for (member, text) in glance.about.members.clone().iter().zip(texts) {
+        let state = State {
+            clock: 60,
+            confirmed: 59,
+            holds: vec![Hold::new(Cause::SlowSlots, format!("waited {text}"))],
+            ..State::default()
+        };
+        note(&mut glance, 0, member.id, NoteKind::State(state));
+    }
+    assert!(
+        glance
+            .diagnosis()
+            .to_string()
+            .ends_with("slow slots: node-2 waited for its own work")
+    );
+}
+
+#[test]
+fn no_restart_is_advised_while_a_long_timeout_runs() {
+    let mut glance = localnet();
+    advance(&mut glance, 500, 49, Some(Cause::LongTimeout));
+    assert_eq!(
+        glance.diagnosis().to_string(),
+        "the cluster is halted since slot 49; long timeout: node-1 waits; it may still recover by itself"
+    );
 }
 
 #[test]

@@ -64,7 +64,7 @@ pub(crate) mod start;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use std::{net::SocketAddr, num::NonZeroU64};
+use std::{net::SocketAddr, num::NonZeroU64, time::Duration};
 use sundog_node::{Effect, Event};
 
 /// The most bytes of one record. A genesis with accounts is the largest.
@@ -114,6 +114,8 @@ pub(crate) enum Record {
         addresses: Vec<SocketAddr>,
         also_leaders: bool,
     },
+    /// The machine's clock was stopped for this long before the next round.
+    ClockStopped(Duration),
 }
 
 mirror! {

@@ -1,5 +1,6 @@
-//! Measures the machine's PoH hash rate, and warns if it is lower than the chain requires.
+//! Finds out what a node's timing depends on: the machine's PoH hash rate, and the clock that it shares with other nodes.
 
+use crate::run::threads::shared_clock::SharedClock;
 use std::{
     hint::black_box,
     num::NonZeroU64,
@@ -25,6 +26,20 @@ pub(super) fn measure(settings: &Settings, genesis: &GenesisConfig) -> Timing {
         timing.hashes_per_second = hashes_per_second();
     }
     timing
+}
+
+/// The machine's clock, if the cluster shares this machine. Only timing depends on it, so a node can run without.
+pub(super) fn shared_clock(settings: &Settings, genesis: &Hash) -> Option<SharedClock> {
+    if !settings.shared_machine() {
+        return None;
+    }
+    let joined = SharedClock::join(genesis);
+    if let Err(error) = &joined {
+        tracing::warn!(
+            "cannot share a clock with the other nodes, so slow leaders are skipped as on separate hosts: {error}"
+        );
+    }
+    joined.ok()
 }
 
 pub(super) fn warn_if_slow(timing: Timing, root: &Bank) {

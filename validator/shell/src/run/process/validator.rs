@@ -149,7 +149,9 @@ async fn run_node(
     let tower_file = TowerFile::new(ledger_path, &identity);
     let clock = Clock::start();
     let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
-    let template = startup.template(bound.advertised(public_address, tpu_rules(settings)));
+    let shared_clock = timing::shared_clock(settings, &startup.chain.genesis);
+    let mut template = startup.template(bound.advertised(public_address, tpu_rules(settings)));
+    template.timing.shares_machine &= shared_clock.is_some();
     let mut boot = template.boot(Arc::clone(&startup.identity), startup.voter.clone(), tower_file.load()?);
     inherit_tower(&mut boot, ledger_path)?;
     let has_tower = boot.tower.is_some();
@@ -203,6 +205,7 @@ async fn run_node(
         input_receiver,
         recording,
         failover,
+        shared_clock,
     };
     let components = Components {
         node,

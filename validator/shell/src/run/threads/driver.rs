@@ -6,6 +6,7 @@
 pub use super::dispatch::CHECKS_AT_ONCE;
 use super::outgoing_shreds::OutgoingShreds;
 use super::round::{Round, WrappedNode};
+use super::shared_clock::SharedClock;
 use super::world::World;
 use super::{dispatch::Dispatch, storage_thread::WriteRequest};
 use crate::recording::Writer;
@@ -35,6 +36,8 @@ pub(crate) struct StartedNode {
     pub input_receiver: Ends,
     pub recording: Writer,
     pub failover: Failover,
+    /// `None` unless the cluster shares this machine.
+    pub shared_clock: Option<SharedClock>,
 }
 
 /// The effects that wait for the end of their round.
@@ -54,6 +57,7 @@ impl World {
             input_receiver,
             mut recording,
             mut failover,
+            mut shared_clock,
         } = started;
         let shell = self.shell.clone();
         let input_receiver = &input_receiver;
@@ -108,6 +112,9 @@ impl World {
 
             // Sleep until an input arrives or a timer is due.
             let now = shell.clock.now();
+            if let Some(clock) = &mut shared_clock {
+                clock.stop_at(now, wrapped.node.overdue_from());
+            }
             input_receiver.set_client_interval(wrapped.node.client_interval());
             let wait = match wrapped.poll_wakeup() {
                 Some(due) => due.since(now).min(SLEEP_MAX),
@@ -134,6 +141,11 @@ impl World {
             let overslept = round.now.since(previous_round).saturating_sub(wait);
             if self.was_paused(overslept) {
                 round.notices.push(Notice::Paused);
+            }
+            if let Some(stopped) = shared_clock.as_mut().map(SharedClock::take_stopped)
+                && !stopped.is_zero()
+            {
+                round.notices.push(Notice::ClockStopped(stopped));
             }
             if let Some(addresses) = self.take_new_entrypoints() {
                 // The node that boots after a change of identity needs them too.

@@ -8,6 +8,7 @@ mod outgoing_shreds;
 pub(crate) mod readers;
 pub(crate) mod recorder;
 pub(crate) mod round;
+pub(crate) mod shared_clock;
 pub(crate) mod snapshot_taker;
 pub(crate) mod storage_thread;
 pub(crate) mod throttle;

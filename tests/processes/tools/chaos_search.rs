@@ -166,32 +166,38 @@ fn a_search_with_wrong_flags_exits_with_2() {
 fn a_halt_is_reported_as_one_and_fails_only_a_scenario_that_does_not_allow_it() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("halt.toml").display().to_string();
-    let json = |flags| serde_json::from_str::<serde_json::Value>(&chaos(flags).stdout).expect("JSON");
-    let text = chaos(&format!("--seed 15 --out {file}"));
+    let json = |flags: &str| serde_json::from_str::<serde_json::Value>(&chaos(flags).stdout).expect("JSON");
+    // Every sixteenth seed forces a split, and about a quarter of those halt.
+    let mut splits = (15..1_000).step_by(16);
+    let halting = splits.find(|seed| json(&format!("--seed {seed} --json"))["standstill"] == "versions");
+    let halting = halting.expect("a seed halts");
+    let only_it = format!("--seeds {halting}..{}", halting + 1);
+
+    let text = chaos(&format!("--seed {halting} --out {file}"));
     assert!(
         text.status.success() && text.stdout.contains("\nhalted, "),
         "{}",
         text.stdout
     );
-    let seed = json("--seed 15 --json");
+    let seed = json(&format!("--seed {halting} --json"));
     assert!(
         seed["halted"] == true
             && seed.get("recovered_in") == Some(&serde_json::Value::Null)
             && seed["standstill"] == "versions",
         "{seed}"
     );
-    let summary = chaos("--seeds 14..16").stdout;
+    let summary = chaos(&only_it).stdout;
     assert!(
         summary.contains("\n1 seed halted ") && summary.contains(" 1  a leader sent two blocks"),
         "{summary}"
     );
     assert_eq!(
-        json("--seeds 14..16 --json")["halted_by_cause"],
+        json(&format!("{only_it} --json"))["halted_by_cause"],
         serde_json::json!({"versions": 1})
     );
-    let search = json("--seeds 31..32 --json");
+    let search = json(&format!("{only_it} --json"));
     assert!(
-        search["late"] == 1 && search["slow"] == 1 && search["halted"] == 0,
+        search["late"] == 1 && search["slow"] == 0 && search["halted"] == 1,
         "{search}"
     );
 
@@ -218,11 +224,8 @@ fn a_halt_is_reported_as_one_and_fails_only_a_scenario_that_does_not_allow_it() 
 fn an_alpenglow_halt_fails_only_a_scenario_that_does_not_allow_it() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("halt.toml").display().to_string();
-    let seed = chaos(&format!("--alpenglow --seed 598 --out {file}")).stdout;
-    assert!(
-        seed.contains("`sundog scenario run halts/offline-tiebreaker`"),
-        "{seed}"
-    );
+    let halting = include_str!("../../../tools/scenario/library/halts/offline-tiebreaker.toml");
+    std::fs::write(&file, halting).expect("it is writable");
 
     let play = || run(&["scenario", "run", &file].map(str::to_owned));
     let allowed = play();
@@ -278,6 +281,44 @@ fn a_search_that_is_continued_from_its_file_finds_what_one_run_finds() {
         assert!(
             refused.stderr.contains(why) && refused.stdout.is_empty(),
             "{flags}: {}",
+            refused.stderr
+        );
+    }
+}
+
+#[test]
+fn a_saved_plan_runs_under_other_network_seeds_and_fails_if_it_misses_its_mark() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("plan.toml").display().to_string();
+    let stress = |flags: &str| {
+        run(&Vec::from_iter(
+            format!("sim stress {flags}").split(' ').map(str::to_owned),
+        ))
+    };
+    let history = |flags: &str| {
+        let report: Value = serde_json::from_str(&stress(&format!("--json {flags}")).stdout).expect("JSON");
+        report["outcome"]["history"].clone()
+    };
+
+    let drawn = history(&format!("--alpenglow --seed 7 --out {file} --episodes"));
+    assert_eq!(history(&format!("--plan {file} --seed 0")), drawn);
+    assert_ne!(history(&format!("--plan {file} --seed 1")), drawn);
+    assert!(stress(&format!("--out {file}")).stderr.contains("exists"));
+
+    let wrong = [
+        (
+            "alpenglow = true\nmarks = ['ReserveTied']",
+            "no seed reached all of the plan's marks",
+        ),
+        ("marks = ['Typo']", "unknown variant `Typo`"),
+        ("slot_ms = 0", "slot_ms is 0, and must be from 10"),
+    ];
+    for (plan, why) in wrong {
+        std::fs::write(&file, plan).expect("it is writable");
+        let refused = stress(&format!("--plan {file} --seeds 0..1"));
+        assert!(
+            !refused.status.success() && refused.stderr.contains(why),
+            "{}",
             refused.stderr
         );
     }

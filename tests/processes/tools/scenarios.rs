@@ -58,6 +58,19 @@ fn every_scenario_has_a_mutant_that_fits_the_code() {
             let matches = code.matches(edit["old"].as_str().expect("code")).count();
             assert_eq!(matches, 1, "mend `old` of {name} in mutants.toml");
         }
+        for key in ["search", "finds"] {
+            let flags = mutant.get(key).and_then(toml::Value::as_str);
+            assert!(
+                flags.is_none_or(|flags| flags.contains("--seeds 0..")),
+                "{name} depends on a known seed"
+            );
+        }
+        if let Some(plan) = mutant.get("plan").and_then(toml::Value::as_str) {
+            assert!(
+                root.join(format!("tests/fixtures/plans/{plan}.toml")).exists(),
+                "{name}"
+            );
+        }
         guarded.extend(
             mutant
                 .get("breaks")

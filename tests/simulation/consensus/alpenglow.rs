@@ -258,24 +258,11 @@ fn a_trickle_of_transactions_lands_when_a_tick_is_no_whole_number_of_microsecond
 #[test]
 fn chaos_breaks_no_invariant_and_a_seed_replays() {
     let play = |seed| votor::play(&votor::scenario(seed, None, 60));
-    // In 14,230, a deadlock in the slot after two blocks ends when the offline node returns. In 19,590, a node forgets a
-    // late vote before its slow disk lets it out. In 598, the deadlock is two slots after a block that is too weak to certify.
-    for seed in (0..60).chain([598, 14_230, 19_590]) {
+    for seed in 0..60 {
         assert_eq!(play(seed).violation, None, "seed {seed}");
     }
     let histories = [7, 8, 7].map(|seed| usual(seed).history());
     assert!(histories[0] == histories[2] && histories[0] != histories[1]);
-}
-
-/// A block of slot 44 has 61 % only with a Byzantine and an offline node, so nobody holds its certificate, and its child
-/// can get no fallback votes.
-#[test]
-fn an_uncertified_parent_halts_until_the_offline_node_returns_in_seed_8890938() {
-    let outcome = votor::play(&votor::scenario(8_890_938, None, 60));
-    assert!(
-        outcome.violation.is_none() && outcome.halted() && outcome.recovered_in.is_some(),
-        "{outcome:?}"
-    );
 }
 
 fn act(world: &mut World, command: &str) {

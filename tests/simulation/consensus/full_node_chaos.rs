@@ -24,7 +24,6 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
     }
 }
 
-/// `.ci/run` searches the first hundred.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn full_validators_keep_the_invariants_in_seeds_from_100() {
@@ -57,13 +56,6 @@ fn a_byzantine_leader_that_finds_its_own_block_dead_rejoins_the_others() {
         { expect = "node-2 votes within 64 slots" },
     ]"#;
     assert_eq!(chaos::play(&scenario.parse().expect("a scenario")).1.broken, None);
-}
-
-/// Such a liar, with 32 % of the stake, leaves a block that it helped to confirm, and that gives the others their proof.
-/// The confirmation is lost, but the roots agree.
-#[test]
-fn a_large_byzantine_validator_can_undo_a_confirmation_in_seed_11548() {
-    rules_hold(11548..11549);
 }
 
 /// The other nodes build a full tower above the diverged node's last vote. Its lockouts must not set the deadline.

@@ -212,11 +212,3 @@ fn every_search_holds_its_rules_with_instant_slots_and_plays_another_history() {
         assert_ne!(format!("{:?}", instant.outcome), format!("{:?}", usual.outcome));
     }
 }
-
-/// A node forgets a vote before its slow disk lets it out, and then replays that block's child.
-#[test]
-fn no_vote_rests_on_an_unsent_one_in_seed_586() {
-    let mut scenario = votor::scenario(586, None, 60);
-    chaos::make_instant(&mut scenario);
-    assert_eq!(votor::play(&scenario).violation, None);
-}

@@ -109,7 +109,11 @@ fn outlive(name: &'static str) {
             ..Plan::calm(1)
         };
         let ahead = sundog_runtime::genesis::leaders_ahead(32, Duration::from_millis(plan.slot_ms));
-        plan.add(0, 32 + (ahead as u32 + 32).max(3 * 32), Disruption::Gate { name: name.to_owned() });
+        plan.add(
+            0,
+            32 + (ahead as u32 + 32).max(3 * 32),
+            Disruption::Gate { name: name.to_owned() },
+        );
 
         let outcome = stress::run(&plan);
         assert_eq!(outcome.violations, [], "{plan}");

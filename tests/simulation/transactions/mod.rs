@@ -3,6 +3,7 @@
 mod bundles;
 mod execution;
 mod overload;
+mod plans;
 mod senders;
 mod stress;
 mod transfers;

@@ -1,9 +1,10 @@
-//! Heavy transactions and slow hosts. `sundog sim stress` draws such cases at random, and these pin the known ones.
+//! Heavy transactions and slow hosts. `sundog sim stress` draws such cases at random, and `plans.rs` has those that it found.
 
-use crate::support::{holds, run_for, run_to_root, sample, three};
+use crate::support::{holds, identity, run_for, run_to_root, sample, three};
 use std::time::Duration;
+use sundog_marks::Mark;
 use sundog_sim::{
-    World,
+    World, WorldConfig,
     stress::{self, Disruption, HeavyCall, Plan, StressOutcome},
 };
 use sundog_types::cost::UNITS_MAX;
@@ -159,29 +160,6 @@ fn a_node_that_was_down_for_longer_than_its_peers_keep_blocks_rejoins() {
     }
 }
 
-/// In the first two, the connected stake splits into tied forks. In the last, stalls let a minority vote deep.
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn split_votes_do_not_use_up_a_short_leader_schedule() {
-    for seed in [13_570, 18_027, 9_429] {
-        assert_eq!(stress::run(&Plan::draw(seed)).violations, [], "seed {seed}");
-    }
-}
-
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_leader_that_is_behind_keeps_a_bundle_with_a_newer_blockhash() {
-    passes(&Plan::draw(1_459));
-}
-
-/// While node 2 catches up, it leads slot 96, which the cluster skipped, and votes for it after slot 101.
-#[test]
-fn a_vote_in_a_skipped_window_does_not_take_processed_back() {
-    let mut plan = Plan::draw(121_036);
-    plan.alpenglow = true;
-    passes(&plan);
-}
-
 #[test]
 fn seeds_with_all_faults_keep_every_rule_and_give_the_same_history_each_time() {
     sundog_shell::log_to_stderr("off");
@@ -200,33 +178,6 @@ fn seeds_with_all_faults_keep_every_rule_and_give_the_same_history_each_time() {
         let outcome = stress::run(&plan);
         assert_eq!(outcome.violations, [], "{plan}");
         assert_eq!(outcome, stress::run(&plan));
-    }
-}
-
-/// Node 2 has two duplicates that descend from a dead block, and neither of the other honest nodes has a third of the stake.
-#[test]
-fn a_stranded_validator_that_finality_needs_finds_the_right_ancestors() {
-    sundog_shell::log_to_stderr("off");
-    let outcome = stress::run(&stress::draw_all_faults(63, false));
-    assert_eq!(outcome.violations, []);
-    assert_eq!(
-        ["dead block", "permitted halt"].map(|path| outcome.paths[path]),
-        [true, false]
-    );
-}
-
-/// In the first two, a slow hasher used to restart its recorder for every slot that a lone fork had passed. In the third,
-/// a stranded node hears only the last votes of a cluster that has run out of leader slots. The fourth leaves a purged vote.
-/// In the last, one outage used to extend the timeouts for minutes.
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn the_halts_that_all_faults_have_found_stay_fixed() {
-    for seed in [2_254, 2_284, 2_143, 1_112, 3_052] {
-        assert_eq!(
-            stress::run(&stress::draw_all_faults(seed, false)).violations,
-            [],
-            "seed {seed}"
-        );
     }
 }
 
@@ -253,103 +204,46 @@ fn a_paused_cluster_misses_its_slots_and_a_stalled_one_does_not() {
     assert!(skipped(World::pause) >= 32);
 }
 
-/// A leader on a minority fork is offered a bundle with a confirmed blockhash that its own fork lacks.
 #[test]
-fn a_bundle_outlives_a_leader_that_lacks_its_blockhash() {
-    passes(&Plan::draw(81_335));
+fn a_network_seed_changes_the_history_but_not_the_keys() {
+    let run = |network_seed| {
+        let mut world = World::new(WorldConfig {
+            network_seed,
+            ..WorldConfig::default()
+        });
+        run_for(&mut world, Duration::from_secs(1));
+        (identity(&world, 0), world.history())
+    };
+    let [(first_key, first_history), (second_key, second_history)] = [0, 1].map(run);
+    assert!(first_key == second_key && first_history != second_history);
 }
 
-/// The only other honest validator has changed its identity in blocks that every peer has purged.
+/// At its slowed speed, the job that loads the program would take a quarter of an hour.
 #[test]
-fn a_stranded_validator_rejoins_although_it_knows_none_of_the_voters() {
-    sundog_shell::log_to_stderr("off");
-    assert_eq!(stress::run(&stress::draw_all_faults(66_080, true)).violations, []);
-}
-
-/// A leader's first batch of a burst was sized for a host at full speed, and took four slots.
-#[test]
-fn a_slow_leader_measures_new_work_before_it_fills_a_batch() {
-    passes(&Plan::draw(92_210));
-}
-
-/// A node starts to replay a block while it is 200 times slower, which at that speed would take 37 minutes.
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn a_slowdown_ends_for_the_jobs_that_are_running() {
-    let plan = stress::draw_all_faults(91_136, false).with_episodes(&[1, 2]);
-    assert_eq!(stress::run(&plan).violations, []);
-}
+    let mut call = HeavyCall::new(5_000);
+    call.is_large = true;
+    let mut plan = Plan::calm(1);
+    plan.stakes.truncate(1);
+    plan.add(
+        0,
+        0,
+        Disruption::Burst {
+            host: 0,
+            count: 1,
+            call,
+        },
+    );
+    plan.add(
+        0,
+        200,
+        Disruption::Slow {
+            hosts: vec![0],
+            factor: 10_000,
+        },
+    );
 
-/// The temporary node first hears only the validators that lag, and its first slots look new.
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_temporary_node_does_not_repeat_a_block_of_the_old_identity() {
-    for seed in [100_035, 100_102] {
-        assert_eq!(stress::run(&stress::draw_all_faults(seed, false)).violations, []);
-    }
-}
-
-/// The fork with more votes stays the lighter one until a vote lands that was cast long before its leader's slots.
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_leader_lands_its_own_old_vote_in_a_stalled_cluster() {
-    assert_eq!(stress::run(&stress::draw_all_faults(100_053, false)).violations, []);
-}
-
-/// The followers are 10 or 30 times slower than the leader.
-#[test]
-fn a_fast_leader_does_not_bury_a_transfer_under_unconfirmed_work() {
-    for seed in [101_133, 101_239, 131_328] {
-        passes(&Plan::draw(seed));
-    }
-}
-
-/// A leader in the reserve waits for a validator that was down during its last blocks, which nobody has voted for.
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_returning_validator_repairs_the_unvoted_blocks_that_a_leader_waits_on() {
-    assert_eq!(stress::run(&stress::draw_all_faults(110_160, false)).violations, []);
-}
-
-/// A fast leader used to skip the windows of a slow validator that was still replaying its blocks.
-#[test]
-fn a_leader_waits_for_the_validator_that_its_own_blocks_keep_busy() {
-    assert_eq!(passes(&Plan::draw(112_205)).skipped, 0);
-}
-
-/// A validator that has changed its identity is alone on a fork, where only its temporary node can land its vote.
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_validator_without_leader_slots_draws_the_cluster_to_its_fork() {
-    for seed in [100_080, 130_262, 130_298] {
-        assert_eq!(stress::run(&stress::draw_all_faults(seed, false)).violations, []);
-    }
-}
-
-/// The temporary node starts six epochs behind, and hears only skip votes, from a quarter of the stake that it knows.
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_temporary_node_catches_up_with_a_cluster_that_waits_for_its_blocks() {
-    assert_eq!(stress::run(&stress::draw_all_faults(141_275, true)).violations, []);
-}
-
-/// The cluster halts 60 slots above a small validator that has stored the wrong version of a duplicate block.
-#[test]
-fn a_node_on_a_dead_duplicate_rejoins_a_cluster_that_waits_for_it() {
-    assert_eq!(stress::run(&stress::draw_all_faults(140_255, false)).violations, []);
-}
-
-/// Four fifths of the stake is 30 times slower, and needs five slots for a block that took a sixth of one.
-#[test]
-fn a_fast_validator_does_not_skip_a_leader_that_is_replaying_a_moderate_block() {
-    assert_eq!(passes(&Plan::draw(163_116)).skipped, 0);
-}
-
-/// The cluster switches away from busy blocks, which are then never confirmed.
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn nobody_waits_for_the_work_on_an_abandoned_fork() {
-    for seed in [170_260, 170_387] {
-        passes(&Plan::draw(seed));
-    }
+    let outcome = passes(&plan);
+    assert!(outcome.marks.has(Mark::BlockOverdue), "{outcome:?}");
+    assert!(outcome.transfer_ms_max < 210 * plan.slot_ms, "{outcome:?}");
 }

@@ -45,14 +45,19 @@ fn every_method_is_right_through_roots_purges_merges_and_restarts() {
 
 #[test]
 fn responses_are_right_while_a_node_dumps_duplicate_blocks() {
-    let outcome = run(&Plan {
-        alpenglow: false,
-        slots: 56,
-        episodes: plan::duplicate_blocks(12..48, 250),
-        ..eventful()
+    // Not every run has a dump in the middle of a read, so this stops at the first that does.
+    let is_reached = (0..16).any(|seed| {
+        let outcome = run(&Plan {
+            seed,
+            alpenglow: false,
+            slots: 56,
+            episodes: plan::duplicate_blocks(12..48, 250),
+            ..eventful()
+        });
+        assert_eq!(outcome.report.violations, [], "seed {seed}");
+        outcome.interruptions["dump"] > 0
     });
-    assert_eq!(outcome.report.violations, []);
-    assert!(outcome.interruptions["dump"] > 0);
+    assert!(is_reached);
 }
 
 #[test]

@@ -230,7 +230,9 @@ fn a_journal_torn_behind_what_was_on_disk_opens_as_of_the_last_whole_batch() {
     for number in 0..24 {
         let mut torn = whole.clone();
         let bytes = torn.get_mut(&journal).expect("a journal");
-        let at = random.gen_range(length / 3..length);
+        // The batches that are not durable are a small part of the journal, so some tears aim at its end.
+        let from = if number < 18 { length / 3 } else { length - length / 50 };
+        let at = random.gen_range(from..length);
         match number % 2 {
             0 => bytes.truncate(at),
             // A power cut may leave later pages of what was written last, and not earlier ones.

@@ -78,7 +78,8 @@ fn longest_gap(world: &mut World, slots: u64) -> Duration {
     longest
 }
 
-/// What one window of the smallest node costs if it is killed, or has one large call and is so many times slower.
+/// What one window of the smallest node costs if it is killed, or is so many times slower. One large call is pending either
+/// way, because the next leader's block includes it and takes a tenth of a second longer to replay.
 fn cost_of_window(alpenglow: bool, separate_hosts: bool, slowdown: Option<u32>) -> Duration {
     let (setup, mut world) = cluster(alpenglow, separate_hosts, |_| ());
     run_to_its_window(&mut world);
@@ -87,7 +88,10 @@ fn cost_of_window(alpenglow: bool, separate_hosts: bool, slowdown: Option<u32>) 
             world.slow_down(SMALLEST, factor);
             call_large_program(&mut world, SMALLEST);
         }
-        None => world.kill(SMALLEST),
+        None => {
+            world.kill(SMALLEST);
+            call_large_program(&mut world, 0);
+        }
     }
 
     let gap = longest_gap(&mut world, 10);

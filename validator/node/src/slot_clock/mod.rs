@@ -227,6 +227,8 @@ impl SlotClock {
             return Duration::ZERO;
         }
         let due = match expected.timeouts {
+            // A leader that has not begun still needs a whole slot, which the timeout's margin may not cover.
+            _ if expected.lacks_header => None,
             Some(timeouts) => timeouts.slot_end(expected.open),
             None => self.slot_end(expected.open),
         };

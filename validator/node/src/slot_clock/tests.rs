@@ -25,6 +25,7 @@ impl Harness {
             expected: Expected {
                 open: anchor.slot,
                 timeouts: None,
+                lacks_header: false,
                 is_saving_slots: false,
                 awaits_hashes_since: None,
             },

@@ -35,6 +35,8 @@ pub(crate) struct Expected<'a> {
     pub(crate) open: Slot,
     /// The protocol's own timeouts. Without them, a block is due when its slot ends.
     pub(crate) timeouts: Option<&'a dyn Timeouts>,
+    /// Whether its leader has yet to send the header that begins it. Only Alpenglow's blocks have one.
+    pub(crate) lacks_header: bool,
     /// Whether the block is overdue because leaders are holding back, to keep the leader schedule from running out.
     pub(crate) is_saving_slots: bool,
     /// When our slot was due, if it waits only for the PoH recorder.

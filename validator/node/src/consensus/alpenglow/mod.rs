@@ -204,9 +204,11 @@ impl Alpenglow {
     }
 
     pub(super) fn expected(&self, chain: &ChainView<'_>) -> Expected<'_> {
+        let open = self.votor.current().max(self.tip(chain).next());
         Expected {
-            open: self.votor.current().max(self.tip(chain).next()),
+            open,
             timeouts: Some(&self.votor),
+            lacks_header: chain.forks.block(open).is_none() && chain.producer.last_begun() != Some(open),
             is_saving_slots: false,
             awaits_hashes_since: None,
         }

@@ -34,6 +34,7 @@ fn stall(harness: &mut Harness) {
     let expected = Expected {
         open: Slot::new(1),
         timeouts: None,
+        lacks_header: false,
         is_saving_slots: false,
         awaits_hashes_since: None,
     };

@@ -186,6 +186,7 @@ impl TowerBft {
         Expected {
             open: tip.next(),
             timeouts: None,
+            lacks_header: false,
             is_saving_slots: is_overdue && self.is_saving_slots(chain),
             awaits_hashes_since: self.leader.awaits_hashes_since(chain),
         }

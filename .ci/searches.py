@@ -3,7 +3,7 @@
 
     .ci/searches.py [YYYYMMDD]
 
-The date selects the seeds, and defaults to today in UTC. Each command is printed before it runs, so that it can be repeated.
+The date selects the seeds, and defaults to today in UTC. Each command is printed first, so that it can be repeated.
 """
 
 import json
@@ -39,7 +39,7 @@ SEARCHES = [
     ("stress --instant", 25),
     ("stress --instant --alpenglow", 25),
 ]
-# The network seeds of each regression plan. Some marks are too rare for a day's searches, and only their plan hits them.
+# The network seeds of each regression plan. Some marks are too rare for a search, and only their plan hits them.
 PLAN_SEEDS = 4
 
 

@@ -1,6 +1,9 @@
 //! The processes of a localnet share one clock.
 
-use crate::support::{Localnet, integer, run, start, until};
+use crate::support::{Localnet, integer, rpc::url, run, start, until};
+use serde_json::{Value, json};
+use std::time::Duration;
+use sundog_client::Client;
 use sundog_node::machine_clock::WAIT_MAX;
 use sundog_os::kernel::process::{self, Signal};
 
@@ -25,7 +28,7 @@ fn seconds_stopped(localnet: &Localnet) -> f64 {
         .stdout
         .lines()
     {
-        let record: serde_json::Value = serde_json::from_str(line).unwrap();
+        let record: Value = serde_json::from_str(line).unwrap();
         if record["kind"] == "clock" {
             let words: Vec<&str> = record["details"].as_str().unwrap().split(' ').collect();
             seconds += words[2].parse::<f64>().unwrap() / 1_000.0;
@@ -52,9 +55,9 @@ fn the_clock_stops_while_no_node_runs_and_the_recording_replays() {
     let directory = tempfile::tempdir().unwrap();
     let mut localnet = start(directory.path(), &["--validators", "1", "--record"]);
 
-    // `status` waits over a second for a node that does not respond.
+    let client = Client::with_timeout(&url(&localnet, 0), Duration::from_secs(1));
     signal(&localnet, 0, Signal::STOP);
-    run(&localnet.beside(&["status"]));
+    until("a request times out", || client.call("getSlot", &json!([])).is_err());
     signal(&localnet, 0, Signal::CONT);
     wait_for_slots(&localnet, 2);
     localnet.down();

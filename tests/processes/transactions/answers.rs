@@ -26,6 +26,8 @@ const READERS_PER_NODE: usize = 2;
 /// Bounds the memory of the recorded responses.
 const READS_MAX: usize = 6_000;
 const HOLDERS: usize = 300;
+/// A short slot on a busy machine may fit only one transaction, so a longer queue would outlast its blockhashes.
+const SHARES_AT_ONCE: usize = 40;
 const TRANSACTIONS_PER_BLOCK: usize = 12;
 
 /// What the sender, the readers and the test share.
@@ -149,9 +151,14 @@ fn confirm(client: &Client, signature: &str) {
 
 fn create_token(client: &Client, workload: &mut Workload) {
     confirm(client, &send(client, |blockhash| workload.create_mint(blockhash)));
-    let shares = (1..HOLDERS).map(|holder| send(client, |blockhash| workload.give_share(holder, blockhash)));
-    for signature in Vec::from_iter(shares) {
-        confirm(client, &signature);
+    for holders in Vec::from_iter(1..HOLDERS).chunks(SHARES_AT_ONCE) {
+        let mut signatures = Vec::new();
+        for holder in holders {
+            signatures.push(send(client, |blockhash| workload.give_share(*holder, blockhash)));
+        }
+        for signature in signatures {
+            confirm(client, &signature);
+        }
     }
 }
 

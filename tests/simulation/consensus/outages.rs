@@ -158,7 +158,13 @@ fn outage_2020_12_duplicate_blocks_are_proven_and_the_root_advances() {
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn outage_2022_09_a_node_replaces_the_duplicate_that_it_voted_for() {
-    let mut world = cluster(414, &[300, 700, 700, 300]);
+    // About one run in three reaches the case.
+    assert!((0..16).any(replaces_a_version_that_it_voted_for));
+}
+
+/// Checks three duplicate blocks. Returns whether node 3 got another version of each, and voted for one of those.
+fn replaces_a_version_that_it_voted_for(seed: u64) -> bool {
+    let mut world = cluster(seed, &[300, 700, 700, 300]);
     let mut from = Slot::new(8);
     let (mut forked, mut skipped, mut voted) = (BTreeSet::new(), 0, 0);
     while forked.len() - skipped < 3 {
@@ -173,14 +179,15 @@ fn outage_2022_09_a_node_replaces_the_duplicate_that_it_voted_for() {
         let deceived = world.run_until(Duration::from_secs(1), |world| {
             world.hosts[3].observed.blocks.contains_key(&slot)
         });
-        assert!(deceived, "node 3 executes the version of slot {slot} that it got");
         // It may have learnt from the liar already that its version lost.
         let executed = world.hosts[3]
             .observed
             .lost
             .get(&slot)
             .or_else(|| world.hosts[3].observed.blocks.get(&slot));
-        assert_ne!(executed, world.hosts[0].observed.blocks.get(&slot), "it is another");
+        if !deceived || executed == world.hosts[0].observed.blocks.get(&slot) {
+            return false;
+        }
         forked.insert(slot);
         // The others vote before they hear that there are two versions; otherwise neither version would get votes.
         run_for(&mut world, Duration::from_millis(500));
@@ -211,7 +218,7 @@ fn outage_2022_09_a_node_replaces_the_duplicate_that_it_voted_for() {
             "it has what the others have"
         );
     }
-    assert!(voted > 0, "node 3 voted for a version that lost");
+    voted > 0
 }
 
 fn signed(signers: &[&Keypair], instructions: &[Instruction], blockhash: Hash) -> bytes::Bytes {

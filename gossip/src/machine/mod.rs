@@ -74,6 +74,7 @@ impl Gossip {
     /// Prepares a new node for votes that are sent straight to every validator. It advertises a socket for them, and
     /// looks for missing peers more often, because a validator that it does not know gets none of its votes.
     pub const fn set_direct_votes(&mut self, are_direct: bool) {
+        self.cx.separates_contact_infos = are_direct;
         self.cluster.advertise_direct_votes(are_direct);
         self.entrypoints.set_eager_probes(are_direct);
     }

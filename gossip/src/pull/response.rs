@@ -5,7 +5,7 @@
 
 use super::{Pull, budget::Caller, sample_index};
 use crate::wire::value::{CrdsValue, Kind};
-use crate::wire::{Carrier, CrdsFilter, ENVELOPE_BYTES, contact::ContactInfo, pack, split};
+use crate::wire::{Carrier, CrdsFilter, ENVELOPE_BYTES, contact::ContactInfo, split};
 use crate::{cluster_info::ClusterInfo, context::Context, drops::DropReason, push::StakeGate, table::Table};
 use bytes::Bytes;
 use rand::Rng as _;
@@ -84,7 +84,7 @@ impl Pull {
         cx.metrics.dropped[DropReason::OverBudget] += response.over_budget as u64;
         cx.metrics.dropped[DropReason::OverScan] += u64::from(response.over_scan);
 
-        for datagram in pack(Carrier::PullResponse, &cluster.id(), &response.values) {
+        for datagram in cx.pack(Carrier::PullResponse, &cluster.id(), &response.values) {
             cx.send(caller.address, datagram);
         }
         response.values.len()

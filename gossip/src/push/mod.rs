@@ -19,7 +19,7 @@ pub use crate::config::FANOUT;
 
 use crate::cluster_info::{ClusterInfo, Roster};
 use crate::ping::{Pings, send_ping};
-use crate::wire::{Carrier, contact::ContactInfo, pack};
+use crate::wire::{Carrier, contact::ContactInfo};
 use crate::{
     context::Context,
     table::{Table, is_fresh},
@@ -267,7 +267,7 @@ fn value_indexes(routes: &[Route]) -> impl Iterator<Item = usize> {
 fn send_batch(cx: &mut Context, our_id: &Pubkey, batch: &PushBatch) {
     cx.metrics.pushed_out += (batch.to.len() * batch.values.len()) as u64;
 
-    let datagrams = pack(Carrier::Push, our_id, &batch.values);
+    let datagrams = cx.pack(Carrier::Push, our_id, &batch.values);
     for address in &batch.to {
         for datagram in &datagrams {
             cx.send(*address, datagram.clone());
@@ -331,6 +331,23 @@ mod tests {
         let Ping { token, .. } = pings.ping_if_due(NOW, node).expect("the first ping is due");
         let pong = Pong::answer(&token, &signer(number));
         assert!(pings.pong(NOW, address, &pong, false).is_ok());
+    }
+
+    #[test]
+    fn under_alpenglow_a_contact_info_shares_no_datagram_with_another_kind() {
+        let values = [slots(1, 0, 5), contact(1), slots(2, 0, 5), contact(2)].map(|value| value.bytes().clone());
+        let packed = |order: &[usize]| {
+            let values = Vec::from_iter(order.iter().map(|index| values[*index].clone()));
+            crate::wire::pack(Carrier::Push, &Pubkey::default(), &values)
+        };
+        let mut cx = Context::new(NOW, rand::SeedableRng::seed_from_u64(0), crate::PacketLimits::default());
+        assert_eq!(cx.pack(Carrier::Push, &Pubkey::default(), &values).len(), 1);
+
+        cx.separates_contact_infos = true;
+        assert_eq!(
+            cx.pack(Carrier::Push, &Pubkey::default(), &values),
+            [packed(&[1, 3]), packed(&[0, 2])].concat()
+        );
     }
 
     #[test]

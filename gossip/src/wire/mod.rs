@@ -238,6 +238,14 @@ pub fn pack(carrier: Carrier, from: &Pubkey, values: &[Bytes]) -> Vec<Bytes> {
     split(values.iter().map(Bytes::len)).map(datagram).collect()
 }
 
+/// Whether an encoded value is a contact info. Its tag follows its signature.
+pub(crate) fn is_contact_info(value: &[u8]) -> bool {
+    const TAG: [u8; 4] = 11_u32.to_le_bytes();
+    value
+        .get(size_of::<sundog_types::Signature>()..)
+        .is_some_and(|data| data.starts_with(&TAG))
+}
+
 /// Splits values of these lengths into datagrams, in order. Each item is the range of values in one datagram.
 pub(crate) fn split(lengths: impl Iterator<Item = usize>) -> impl Iterator<Item = Range<usize>> {
     let mut lengths = lengths.peekable();

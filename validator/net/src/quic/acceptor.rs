@@ -197,10 +197,9 @@ impl Acceptor {
     }
 
     fn type_of(&self, peer: &Pubkey) -> PeerType {
-        if self.port.limits.counted_stake((self.stake_of)(peer)).stake > 0 {
-            PeerType::Staked
-        } else {
-            PeerType::Unstaked
+        match self.port.limits.counted_stake((self.stake_of)(peer)).stake {
+            0 => PeerType::Unstaked,
+            stake => PeerType::Staked(stake),
         }
     }
 

@@ -2,7 +2,8 @@
 //!
 //! A connection passes two checks. [`ConnectionTable::reserve`] runs before the handshake, when only the address is
 //! known, and [`ConnectionTable::admit`] after it. At a limit, the table evicts the eligible connection that has been
-//! idle longest, and refuses the new one if there is none. It does no I/O: the acceptor closes what it evicts.
+//! idle longest, and refuses the new one if there is none. Only staked connections are evicted by stake instead. The
+//! table does no I/O: the acceptor closes what it evicts.
 
 use super::{QuicLimits, peer_key::PeerKey};
 use crate::traffic::Refused;
@@ -48,7 +49,8 @@ pub(super) enum IdentityPolicy {
 /// Whether a peer had stake when it connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PeerType {
-    Staked,
+    /// In lamports.
+    Staked(u64),
     Unstaked,
 }
 
@@ -158,13 +160,16 @@ impl<C> ConnectionTable<C> {
         connection: C,
     ) -> Result<Admitted<C>, Refused> {
         let oldest_at_limit = self.oldest_if_at_limit(&identity, peer_type);
-        // Once the staked connections are used up, a staked peer competes for the others.
-        if self
-            .limits
-            .capacity
-            .is_some_and(|capacity| self.staked >= capacity.staked_connections)
+
+        // Once the staked connections are used up, a peer evicts one with less stake, or competes for the others.
+        let mut outranked = None;
+        if let (Some(capacity), PeerType::Staked(stake)) = (self.limits.capacity, peer_type)
+            && self.staked >= capacity.staked_connections
         {
-            peer_type = PeerType::Unstaked;
+            outranked = self.least_staked_below(stake);
+            if outranked.is_none() {
+                peer_type = PeerType::Unstaked;
+            }
         }
 
         let is_unstaked = peer_type == PeerType::Unstaked;
@@ -175,6 +180,9 @@ impl<C> ConnectionTable<C> {
                 IdentityPolicy::EvictIdle => Some(self.evict_idle(Eligible::Identity(identity), why)?),
                 IdentityPolicy::Refuse => return Err(why),
             }
+        } else if let Some(outranked) = outranked {
+            let why = Refused::Connection;
+            self.remove(outranked).map(|connection| Evicted { connection, why })
         } else if is_unstaked && self.unstaked >= self.limits.unstaked_connections_max {
             Some(self.evict_idle(Eligible::Unstaked, Refused::Connection)?)
         } else {
@@ -233,7 +241,7 @@ impl<C> ConnectionTable<C> {
             self.idle.remove(&old_key);
         }
         self.unstaked -= usize::from(session.peer_type == PeerType::Unstaked);
-        self.staked -= usize::from(session.peer_type == PeerType::Staked);
+        self.staked -= usize::from(session.peer_type != PeerType::Unstaked);
 
         if let Some(identity_entry) = self.identities.get_mut(&session.identity) {
             identity_entry.connections.retain(|other| *other != id);
@@ -247,7 +255,7 @@ impl<C> ConnectionTable<C> {
     /// An identity's oldest connection, if it has as many as it may.
     fn oldest_if_at_limit(&self, identity: &PeerKey, peer_type: PeerType) -> Option<EntryId> {
         let limit = match self.limits.capacity {
-            Some(capacity) if peer_type == PeerType::Staked => capacity.connections_per_staked_peer,
+            Some(capacity) if peer_type != PeerType::Unstaked => capacity.connections_per_staked_peer,
             _ => self.limits.per_identity_max,
         };
         let connections = &self.identities.get(identity)?.connections;
@@ -255,6 +263,17 @@ impl<C> ConnectionTable<C> {
             return None;
         }
         connections.front().copied()
+    }
+
+    /// The oldest connection with the least stake, if that is below this one. Agave picks the lesser of two at random.
+    fn least_staked_below(&self, stake: u64) -> Option<EntryId> {
+        let mut least = (stake, 0);
+        for (id, entry) in &self.entries {
+            if let Some(PeerType::Staked(other)) = entry.session.as_ref().map(|session| session.peer_type) {
+                least = least.min((other, id.0));
+            }
+        }
+        (least.0 < stake).then_some(EntryId(least.1))
     }
 
     /// Evicts the eligible connection that has been idle longest. Fails with `why` if there is none.
@@ -292,6 +311,7 @@ mod tests {
         *,
     };
 
+    const STAKED: PeerType = Staked(1);
     const LIMITS: QuicLimits = QuicLimits {
         connections_max: 20,
         unstaked_connections_max: 5,
@@ -377,8 +397,8 @@ mod tests {
     #[test]
     fn a_new_handshake_evicts_neither_handshakes_nor_staked_peers() {
         let mut table = Table::new(LIMITS, EvictIdle);
-        connect(&mut table, 1, 1, Staked).expect("below the limit");
-        connect(&mut table, 1, 2, Staked).expect("below the limit");
+        connect(&mut table, 1, 1, STAKED).expect("below the limit");
+        connect(&mut table, 1, 2, STAKED).expect("below the limit");
         table.reserve(address(1)).expect("below the limit");
         assert_eq!(
             table.reserve(address(1)).map(|reserved| reserved.id),
@@ -395,11 +415,11 @@ mod tests {
         ] {
             let mut table = Table::new(LIMITS, policy);
             for from in 1..=2 {
-                let id = connect(&mut table, from, 1, Staked).expect("below the limit").id;
+                let id = connect(&mut table, from, 1, STAKED).expect("below the limit").id;
                 table.set_activity(id, activity);
             }
 
-            let third = connect(&mut table, 3, 1, Staked).map(|connected| connected.evicted);
+            let third = connect(&mut table, 3, 1, STAKED).map(|connected| connected.evicted);
             assert_eq!(third, expected);
             assert_eq!(table.identities[&identity(1)].connections.len(), 2);
         }
@@ -417,7 +437,7 @@ mod tests {
         }
         assert_eq!((evicted, table.unstaked, table.entries.len()), (95, 5, 5));
 
-        let staked = connect(&mut table, 200, 200, Staked).expect("capacity is reserved for staked peers");
+        let staked = connect(&mut table, 200, 200, STAKED).expect("capacity is reserved for staked peers");
         assert!(staked.evicted.is_empty());
 
         table.remove(staked.id);
@@ -437,7 +457,7 @@ mod tests {
                 .filter(|_| connect(&mut table, 1, peer, peer_type).is_ok())
                 .count()
         };
-        assert_eq!([admitted(1, Unstaked), admitted(2, Staked)], [8, 16]);
+        assert_eq!([admitted(1, Unstaked), admitted(2, STAKED)], [8, 16]);
     }
 
     #[test]
@@ -449,9 +469,29 @@ mod tests {
         };
         let mut table = Table::new(QuicLimits::agave_tpu(capacity), Refuse);
         let evicted: Vec<usize> = (0..7)
-            .map(|peer| connect(&mut table, 1, peer, Staked).unwrap().evicted.len())
+            .map(|peer| connect(&mut table, 1, peer, STAKED).unwrap().evicted.len())
             .collect();
         assert_eq!(evicted, [0, 0, 0, 0, 0, 1, 1]);
         assert_eq!([table.staked, table.unstaked], [2, 3]);
+    }
+
+    #[test]
+    fn a_larger_stake_evicts_the_smallest_even_if_that_is_busy_and_unstaked_peers_are_refused() {
+        let capacity = crate::quic::TpuCapacity {
+            staked_connections: 2,
+            unstaked_connections: 0,
+            ..crate::quic::TpuCapacity::DEFAULT
+        };
+        let mut table = Table::new(QuicLimits::agave_tpu(capacity), Refuse);
+        connect(&mut table, 1, 1, Staked(30)).expect("below the limit");
+        let smallest = connect(&mut table, 2, 2, Staked(10)).expect("below the limit").id;
+        table.set_activity(smallest, Busy);
+
+        assert_eq!(connect(&mut table, 3, 3, Staked(10)), Err(Refused::Connection));
+        assert_eq!(
+            connect(&mut table, 4, 4, Staked(20)).expect("it has more").evicted,
+            [smallest.0]
+        );
+        assert_eq!([table.staked, table.unstaked], [2, 0]);
     }
 }

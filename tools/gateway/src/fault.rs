@@ -46,6 +46,24 @@ const FOLLOWS_TRANSACTIONS: [&str; 6] = [
     "logsSubscribe",
 ];
 
+pub(crate) const SCAN: &str = "getProgramAccounts";
+/// The reads that a provider's read service answers from confirmed blocks only.
+pub(crate) const SERVICE_READS: [&str; 13] = [
+    "getAccountInfo",
+    "getBalance",
+    "getBlockHeight",
+    "getLatestBlockhash",
+    "getMultipleAccounts",
+    SCAN,
+    "getSlot",
+    "getTokenAccountBalance",
+    "getTokenAccountsByDelegate",
+    "getTokenAccountsByOwner",
+    "getTokenLargestAccounts",
+    "getTokenSupply",
+    "isBlockhashValid",
+];
+
 /// What can go wrong with a request. Seeds enable the kinds in turn, so their order decides which ones share a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -94,10 +112,12 @@ pub enum Kind {
     Unbundled,
     /// A transaction passes preflight, and then fails in a block. The chain must have cheatcodes.
     FailOnChain,
+    /// From this call on, its method refuses `processed` and unindexed scans. The request has no effect.
+    ReadService,
 }
 
 impl Kind {
-    pub(crate) const ALL: [Self; 22] = [
+    pub(crate) const ALL: [Self; 23] = [
         Self::RateLimit,
         Self::LostResponse,
         Self::Stale,
@@ -120,6 +140,7 @@ impl Kind {
         Self::LostAuction,
         Self::Unbundled,
         Self::FailOnChain,
+        Self::ReadService,
     ];
 
     pub const fn name(self) -> &'static str {
@@ -146,6 +167,7 @@ impl Kind {
             Self::LostAuction => "lost-auction",
             Self::Unbundled => "unbundled",
             Self::FailOnChain => "fail-on-chain",
+            Self::ReadService => "read-service",
         }
     }
 
@@ -176,7 +198,10 @@ impl Kind {
 
     /// Whether the gateway turns the request away, so that no node sees it.
     pub const fn is_refusal(self) -> bool {
-        matches!(self, Self::RateLimit | Self::Quota | Self::BadGateway | Self::Hang)
+        matches!(
+            self,
+            Self::RateLimit | Self::Quota | Self::BadGateway | Self::Hang | Self::ReadService
+        )
     }
 
     /// Whether it loses nothing, and only makes the app wait.
@@ -192,7 +217,10 @@ impl Kind {
 
     /// Whether it can hit one call of a batch and leave the others alone.
     pub(crate) const fn can_hit_member(self) -> bool {
-        matches!(self, Self::RateLimit | Self::Stale | Self::Drop | Self::Delay)
+        matches!(
+            self,
+            Self::RateLimit | Self::Stale | Self::Drop | Self::Delay | Self::ReadService
+        )
     }
 
     /// Whether it can hit a whole request with this method and position.
@@ -217,6 +245,7 @@ impl Kind {
             Self::Strangers => trigger.is_first_send() || FOLLOWS_TRANSACTIONS.contains(&method),
             Self::Disconnect | Self::Silence => is_subscription || trigger.is_first_send(),
             Self::StreamDrop => method == GRPC,
+            Self::ReadService => method == BATCH || SERVICE_READS.contains(&method),
         }
     }
 }
@@ -379,7 +408,7 @@ impl FromStr for Fault {
         }
         if member.is_some() && !kind.can_hit_member() {
             return Err(format!(
-                "`{name}` does not apply to one member of a batch; use rate-limit, stale, drop or delay"
+                "`{name}` does not apply to one member of a batch; use rate-limit, stale, drop, delay or read-service"
             ));
         }
         if member.is_none() && !kind.applies_to(&trigger) {

@@ -42,6 +42,7 @@ pub mod origin;
 pub mod plan;
 mod pool;
 mod profile;
+pub mod read_service;
 pub mod scope;
 mod selector;
 pub mod server;

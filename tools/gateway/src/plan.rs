@@ -237,7 +237,12 @@ impl Plan {
     /// The fault that is planned for a position.
     pub(crate) fn fault_at(&self, trigger: &Trigger) -> Option<Fault> {
         if let Source::Exactly(faults) = &self.source {
-            return faults.iter().find(|fault| fault.trigger == *trigger).cloned();
+            // Asking a read service again does not help.
+            let has_begun = |fault: &&Fault| {
+                fault.kind == Kind::ReadService && fault.trigger.method == trigger.method && fault.trigger < *trigger
+            };
+            let exact = faults.iter().find(|fault| fault.trigger == *trigger);
+            return exact.or_else(|| faults.iter().find(has_begun)).cloned();
         }
         let kind = self
             .opening_at(trigger)
@@ -342,7 +347,7 @@ mod tests {
         for three in kinds.windows(3) {
             let enabled: BTreeSet<_> = three.iter().flatten().copied().chain([Kind::Hang]).collect();
             let missing: Vec<_> = Kind::ALL.into_iter().filter(|kind| !enabled.contains(kind)).collect();
-            assert_eq!(missing, [Kind::FailOnChain]);
+            assert_eq!(missing, [Kind::FailOnChain, Kind::ReadService]);
         }
         for six in kinds.windows(6) {
             assert_eq!(six.iter().filter(|kinds| kinds.contains(&Kind::Hang)).count(), 1);

@@ -16,11 +16,14 @@ const LENGTHS_MAX: usize = 4;
 /// The built-in profiles other than `calm`, which has no faults.
 const STRESSED: [&str; 3] = ["production", "congested", "outage"];
 
+/// The built-in profile in which every read goes to a read service, and nothing else goes wrong.
+const READ_SERVICES: &str = "read-services";
+
 /// A percentage and the lengths to choose from.
 type Cell = (u32, &'static [u32]);
 
 /// Each fault's rate in the profiles of [`STRESSED`]. The guide has the same table.
-const RATES: [(Kind, [Cell; 3]); 22] = [
+const RATES: [(Kind, [Cell; 3]); 23] = [
     (Kind::RateLimit, [(8, &[]), (15, &[]), (10, &[])]),
     (Kind::BadGateway, [(4, &[]), (4, &[]), (30, &[])]),
     (Kind::Slow, [(5, &[8]), (15, &[8, 20]), (15, &[40])]),
@@ -43,6 +46,7 @@ const RATES: [(Kind, [Cell; 3]); 22] = [
     (Kind::LostAuction, [(30, &[]), (60, &[]), (30, &[])]),
     (Kind::Unbundled, [(15, &[24]), (15, &[24]), (30, &[48])]),
     (Kind::FailOnChain, [(5, &[]), (5, &[]), (5, &[])]),
+    (Kind::ReadService, [(0, &[]), (0, &[]), (0, &[])]),
 ];
 
 /// How often one kind of fault happens.
@@ -83,13 +87,19 @@ impl Profile {
         }
         ensure!(
             path.exists(),
-            "there is no profile `{name}`; use calm, {}, or a TOML file",
+            "there is no profile `{name}`; use calm, {}, {READ_SERVICES}, or a TOML file",
             STRESSED.join(", ")
         );
         Self::parse(&files::read_text(path)?.text).with_context(|| format!("{name} is not a valid profile"))
     }
 
     pub(crate) fn named(name: &str) -> Option<Self> {
+        if name == READ_SERVICES {
+            let mut profile = Self::named("calm")?;
+            profile.rates.get_mut(&Kind::ReadService)?.percent = 100;
+            return Some(profile);
+        }
+
         let is_calm = name == "calm";
         // A file that builds on `calm` gets the lengths of `production`.
         let column = if is_calm {
@@ -120,8 +130,9 @@ impl Profile {
             let name = kind.name();
             let rate = profile.rates.get_mut(&kind).expect("a profile has every kind");
             if let Some(percent) = change.percent {
+                // A read service always refuses, and the way through is another call.
                 ensure!(
-                    percent <= PERCENT_MAX,
+                    percent <= PERCENT_MAX || (kind, percent) == (Kind::ReadService, 100),
                     "`{name}` at {percent}% leaves no way through; use {PERCENT_MAX} or less"
                 );
                 rate.percent = percent;

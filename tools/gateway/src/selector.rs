@@ -22,6 +22,8 @@ pub(crate) struct Target {
     pub creates_account: bool,
     /// Whether its transaction needs a table that is not rooted, and leaders would still take it.
     pub needs_unrooted_table: bool,
+    /// Whether a read service would refuse one of its calls.
+    pub has_refusable_read: bool,
     /// For each member of a batch, whether it is a send.
     pub member_is_send: Vec<bool>,
 }
@@ -35,6 +37,7 @@ impl Target {
             _ if !kind.applies_to(trigger) => false,
             Kind::Disconnect | Kind::Silence => self.has_socket,
             Kind::FrontRun => self.creates_account,
+            Kind::ReadService => self.has_refusable_read,
             Kind::UnrootedTable => self.needs_unrooted_table,
             _ => true,
         }
@@ -49,7 +52,7 @@ impl Target {
                 if *is_send {
                     choices.push(Some(member));
                 }
-            } else if kind.can_hit_member() {
+            } else if kind.can_hit_member() && kind != Kind::ReadService {
                 choices.extend([Some(member), None]);
             }
         }

@@ -26,7 +26,7 @@ Examples:
 pub struct TestArgs {
     #[command(flatten)]
     pub(crate) localnet: LocalnetFlags,
-    /// calm, production, congested, outage, or a TOML file.
+    /// calm, production, congested, outage, read-services, or a TOML file.
     #[arg(long, value_name = "PROFILE", default_value = "production")]
     pub(crate) conditions: String,
     /// Run random faults from these seeds. Default: planned faults for a suite, and 0..6 for a script.

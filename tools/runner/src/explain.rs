@@ -1,6 +1,7 @@
 //! Says what a fault meant: what the app asked, what it was told, what was true, and the usual fix.
 
 use crate::{line::Line, warnings::short};
+use sundog_gateway::read_service::ReadRefusal;
 use sundog_gateway::{
     Fact,
     fault::{BLOCK_ENGINE, Fault, Kind},
@@ -112,6 +113,7 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         {
             "the app ended while this request was held up".to_owned()
         }
+        Kind::ReadService => "the provider serves reads from a separate service, which always refuses this".to_owned(),
         kind if kind.is_refusal() => "the request never reached a node".to_owned(),
         Kind::Slow | Kind::LostResponse | Kind::GatewayTimeout => "the request took effect".to_owned(),
         Kind::Stale if detail.is_empty() => format!("that node was {length} slots behind"),
@@ -180,6 +182,7 @@ pub(crate) fn fix(event: &Event, kind: Kind) -> &'static str {
         Kind::LostAuction => "a bundle id is only a receipt; poll its status, and resend the same signed bytes",
         Kind::Unbundled => "tip inside the transaction that matters, and check its signature even if the bundle failed",
         Kind::Quota => "check the HTTP status before the body, which has no id; back off, or use another provider",
+        Kind::ReadService => event.read_refusal.unwrap_or(ReadRefusal::Processed).fix(),
         Kind::Hang => "give every request a timeout, and then repeat the same request",
         Kind::RateLimit => "wait for Retry-After and ask again; an error is not an empty result",
         Kind::BadGateway => "retry with backoff; an error is not an empty result",

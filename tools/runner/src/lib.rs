@@ -44,6 +44,7 @@ mod explain;
 mod line;
 mod mentions;
 mod pace;
+mod read_services;
 mod reduce;
 mod report;
 mod reporter;

@@ -224,6 +224,12 @@ impl<'a> Session<'a> {
             tell("no block will be abandoned: that needs a validator with less than a third of the stake");
         }
 
+        if self.args.inject.is_empty() {
+            crate::read_services::note(&calm.record.events)
+                .into_iter()
+                .for_each(tell);
+        }
+
         let is_suite = self.is_suite(&calm)?;
         let Self {
             args,

@@ -12,6 +12,7 @@ use crate::{
     call::Call,
     fault::{FEE_QUERIES, FOLLOWS_SLOTS, Fault, Kind, QUICKNODE_FEES, SEND, SEND_BUNDLE},
     landing,
+    read_service::ReadRefusal,
     selector::Target,
     setup,
     shared::Shared,
@@ -182,6 +183,7 @@ impl ParsedRequest {
     async fn target(&self, call: &Call) -> Target {
         let mut target = Target {
             has_socket: self.shared.sockets.has_exposed(),
+            has_refusable_read: self.calls.iter().any(|call| ReadRefusal::of(call).is_some()),
             ..Target::default()
         };
         if self.relay.is_batch() {

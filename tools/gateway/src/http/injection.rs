@@ -10,6 +10,7 @@ use crate::{
     fault::{Fault, Kind, SEND},
     journal::Outcome,
     landing,
+    read_service::ReadRefusal,
     shared::Shared,
 };
 use axum::{http::StatusCode, response::Response};
@@ -84,6 +85,11 @@ impl<'a> Injection<'a> {
             }
             Kind::RateLimit => Some(self.substitute(Outcome::Status(429), provider::rate_limit(&self.call.id))),
             Kind::Quota => Some(self.substitute(Outcome::OverQuota, provider::quota())),
+            Kind::ReadService if self.relay.is_batch() => Some(serve_batch(self.relay, Some(fault.clone())).await),
+            Kind::ReadService => {
+                let response = ReadRefusal::of(self.call)?.response(self.call);
+                Some(self.relay.respond_with(response.to_string().into()))
+            }
             Kind::BadGateway => Some(self.relay.refuse(StatusCode::BAD_GATEWAY)),
             Kind::Hang => {
                 let _ = tokio::time::timeout(HANG, self.relay.abandoned()).await;
@@ -327,7 +333,7 @@ impl<'a> Injection<'a> {
 
 /// Serves a batch one member at a time, as providers do, so that a fault can hit just one of them. The future is boxed
 /// because this function and [`Injection::serve`] call each other.
-pub(super) fn serve_batch(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFuture<'_, Response> {
+pub(super) fn serve_batch(relay: &mut Relay, fault: Option<Fault>) -> BoxFuture<'_, Response> {
     Box::pin(async move {
         let primary = relay.shared.pool.primary;
         let calls = relay.exchange.calls();
@@ -341,7 +347,10 @@ pub(super) fn serve_batch(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFut
         let mut bytes_left = JOINED_BYTES_MAX;
         for (number, (call, request)) in (1..).zip(calls.iter().zip(members)) {
             let mut member_relay = relay.of_member(request.to_string().into());
-            let member_fault = fault.take_if(|fault| fault.member == Some(number));
+            // Only `read-service` comes here without a member, because it concerns them all.
+            let member_fault = fault
+                .clone()
+                .filter(|fault| fault.member.is_none_or(|member| member == number));
             let response = Injection::serve(&mut member_relay, call, member_fault).await;
             let status = response.status();
 

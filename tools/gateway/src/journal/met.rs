@@ -15,7 +15,7 @@ impl Record {
 
         match fault.kind {
             // The app got an error, or nothing.
-            Kind::RateLimit | Kind::Quota | Kind::BadGateway | Kind::Hang => got_error,
+            Kind::RateLimit | Kind::Quota | Kind::BadGateway | Kind::Hang | Kind::ReadService => got_error,
             // The app got an error, although its transaction landed.
             Kind::LostResponse | Kind::GatewayTimeout => got_error && landing.is_some(),
             // The app waited while the chain went on, or gave up.

@@ -106,6 +106,8 @@ pub struct Event {
     pub is_refused: bool,
     /// That error's code.
     pub error_code: Option<i64>,
+    /// Why a read service would refuse it, whether or not one did.
+    pub read_refusal: Option<crate::read_service::ReadRefusal>,
     /// Whether a lagging node served it, and still responded as a current one did.
     pub lag_hid_nothing: bool,
     /// Whether a front-runner funded an address that its transaction creates.

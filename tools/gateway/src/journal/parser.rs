@@ -205,6 +205,7 @@ fn event_of(call: &Call, began: Stamp, ended: Stamp) -> Event {
         ended,
         method: shorten(&call.method),
         subject,
+        read_refusal: crate::read_service::ReadRefusal::of(call),
         ..Event::default()
     }
 }

@@ -126,3 +126,25 @@ fn held_requests_are_recorded_as_unanswered_when_the_app_hangs_up_or_ends() {
     assert!(record.is_complete && record.faults().len() == 3);
     assert!(record.events.iter().all(|event| event.is_unanswered));
 }
+
+#[test]
+fn a_read_service_keeps_refusing_processed_reads_and_unindexed_scans_but_nothing_else() {
+    let rig = Rig::new(&["read-service@getBalance:0.2", "read-service@batch:0.1"]);
+    let call = |method: &str, subject: &str, commitment: &str| json!({"id": subject, "method": method, "params": [subject, {"commitment": commitment}]});
+    let code_of =
+        |commitment| body_of(&rig.post(&call("getBalance", "A", commitment).to_string()))["error"]["code"].as_i64();
+    let codes = ["processed", "processed", "confirmed", "processed"].map(code_of);
+    assert_eq!(codes, [None, Some(-32602), None, Some(-32602)]);
+
+    let [token, stake] = [sundog_types::search::TOKEN_PROGRAMS[0], solana_sdk_ids::stake::ID].map(|id| id.to_string());
+    let batch = json!([
+        call("getProgramAccounts", &token, "confirmed"),
+        call("getProgramAccounts", &stake, "confirmed"),
+        call("getAccountInfo", "A", "processed"),
+    ]);
+    let replies = body_of(&rig.post(&batch.to_string()));
+    assert_eq!(
+        [0, 1, 2].map(|member| replies[member]["error"]["code"].as_i64()),
+        [None, Some(-32010), Some(-32602)]
+    );
+}

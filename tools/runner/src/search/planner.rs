@@ -258,6 +258,9 @@ impl<'a> Planner<'a> {
             );
         }
 
+        if target.request.read_refusal.is_some() {
+            self.plan_fault(target, Kind::ReadService, Priority::OwnWrite);
+        }
         self.plan_fault(target, Kind::Silence, Priority::LostNotification);
         for kind in [Kind::Strangers, Kind::Skip, Kind::Disconnect] {
             self.plan_fault(target, kind, Priority::ChainCondition);

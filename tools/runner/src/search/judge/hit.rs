@@ -685,7 +685,7 @@ fn is_lost_notification(event: &Event) -> bool {
 fn is_valid_data(event: &Event) -> bool {
     match fault_kind(event) {
         Some(Kind::Stale) => !event.is_refused || event.method == "getBlock",
-        Some(Kind::Skip | Kind::Strangers) => true,
+        Some(Kind::Skip | Kind::Strangers | Kind::ReadService) => true,
         // A real third party can create a token account first, because its address is derived. It could not know the
         // address of a new keypair.
         Some(Kind::FrontRun) => {

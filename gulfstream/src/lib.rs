@@ -51,6 +51,8 @@ mod pace;
 mod policy;
 mod ports;
 mod price;
+#[cfg(test)]
+mod priority_tests;
 mod retry_pool;
 #[cfg(test)]
 mod samples;

@@ -5,12 +5,15 @@ use solana_compute_budget_interface::ComputeBudgetInstruction;
 use solana_message::VersionedMessage;
 use solana_sdk_ids::{
     bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable, compute_budget, ed25519_program, loader_v4,
-    secp256k1_program, system_program, vote,
+    secp256k1_program, secp256r1_program, system_program,
 };
 use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::{
     Pubkey,
-    cost::{Cost, LAMPORTS_PER_SIGNATURE, UNITS_MAX, burnt_part},
+    cost::{
+        Cost, ED25519_SIGNATURE, LAMPORTS_PER_SIGNATURE, LOADED_BYTES_MAX, SECP256K1_SIGNATURE, SECP256R1_SIGNATURE,
+        UNITS_MAX, burnt_part,
+    },
     transaction::Requested,
 };
 
@@ -29,6 +32,8 @@ pub struct Price {
     pub reward_lamports: u64,
     /// Compute units that it may use, including those for signatures, locks and data.
     pub cost_units: u64,
+    /// The units that its limit on loaded account data adds: 16,384 unless it sets one. They take no time to execute.
+    pub loaded_data_units: u64,
 }
 
 impl Price {
@@ -37,7 +42,13 @@ impl Price {
     #[must_use]
     pub fn priority(self) -> u64 {
         let scaled = u128::from(self.reward_lamports) * MICRO;
-        u64::try_from(scaled / (u128::from(self.cost_units) + 1)).unwrap_or(u64::MAX)
+        u64::try_from(scaled / (u128::from(self.reserved_units()) + 1)).unwrap_or(u64::MAX)
+    }
+
+    /// The units that a leader reserves for it in a block.
+    #[must_use]
+    pub const fn reserved_units(self) -> u64 {
+        self.cost_units + self.loaded_data_units
     }
 }
 
@@ -46,14 +57,48 @@ impl Price {
 #[must_use]
 pub fn price(transaction: &VersionedTransaction) -> Price {
     let message = &transaction.message;
-    let ComputeBudget {
-        units, priority_fee, ..
-    } = compute_budget_of(message);
+    let budget = compute_budget_of(message);
+    let precompiled = PrecompileSignatures::of(message);
     let signatures = transaction.signatures.len();
-    let base_fee = LAMPORTS_PER_SIGNATURE * signatures as u64;
+
+    let base_fee = LAMPORTS_PER_SIGNATURE * (signatures as u64 + precompiled.count);
+    let cost = Cost::of(
+        signatures,
+        message.instructions(),
+        write_locks(message),
+        budget.units,
+        budget.loaded_bytes,
+    );
     Price {
-        reward_lamports: (base_fee - burnt_part(base_fee)).saturating_add(priority_fee),
-        cost_units: Cost::of(signatures, message.instructions(), write_locks(message), units, 0).units(),
+        reward_lamports: (base_fee - burnt_part(base_fee)).saturating_add(budget.priority_fee),
+        cost_units: cost.units() - cost.loaded_accounts + precompiled.units,
+        loaded_data_units: cost.loaded_accounts,
+    }
+}
+
+/// The signatures that a message has precompiles check. Each pays the base fee.
+#[derive(Default)]
+struct PrecompileSignatures {
+    count: u64,
+    units: u64,
+}
+
+impl PrecompileSignatures {
+    fn of(message: &VersionedMessage) -> Self {
+        let keys = message.static_account_keys();
+        let mut total = Self::default();
+        for instruction in message.instructions() {
+            let units_each = match keys.get(usize::from(instruction.program_id_index)) {
+                Some(&ed25519_program::ID) => ED25519_SIGNATURE,
+                Some(&secp256k1_program::ID) => SECP256K1_SIGNATURE,
+                Some(&secp256r1_program::ID) => SECP256R1_SIGNATURE,
+                _ => continue,
+            };
+            let count = u64::from(instruction.data.first().copied().unwrap_or(0));
+            total.count += count;
+            total.units += count * units_each;
+        }
+        total
     }
 }
 
@@ -65,11 +110,9 @@ pub(crate) fn unit_price(transaction: &VersionedTransaction) -> u64 {
 /// The lowest compute unit price with which a transaction would rank above this priority, in micro-lamports.
 pub(crate) fn unit_price_to_beat(transaction: &VersionedTransaction, priority: u64) -> u64 {
     let budget = compute_budget_of(&transaction.message);
-    let Price {
-        reward_lamports,
-        mut cost_units,
-    } = price(transaction);
-    let base_reward = reward_lamports - budget.priority_fee;
+    let price = price(transaction);
+    let base_reward = price.reward_lamports - budget.priority_fee;
+    let mut cost_units = price.reserved_units();
 
     // The instruction that sets a price has a cost of its own, and raises the default limit.
     let mut units = budget.units;
@@ -99,6 +142,8 @@ pub(crate) struct ComputeBudget {
     unit_price: Option<u64>,
     /// In lamports, for all of the units.
     priority_fee: u64,
+    /// The most bytes of accounts that it may load.
+    loaded_bytes: u32,
 }
 
 /// A version 1 message has its budget in its config. Older versions use compute budget instructions.
@@ -111,6 +156,7 @@ pub(crate) fn compute_budget_of(message: &VersionedMessage) -> ComputeBudget {
                 has_limit: true,
                 unit_price: Some(requested.unit_price()),
                 priority_fee: requested.priority_fee,
+                loaded_bytes: requested.loaded_bytes,
             }
         }
         _ => budget_from_instructions(message),
@@ -122,6 +168,7 @@ fn budget_from_instructions(message: &VersionedMessage) -> ComputeBudget {
     let mut limit = None;
     let mut default_limit = 0;
     let mut unit_price = None;
+    let mut loaded_bytes = LOADED_BYTES_MAX;
     for instruction in message.instructions() {
         let Some(program) = keys.get(usize::from(instruction.program_id_index)) else {
             continue;
@@ -136,6 +183,7 @@ fn budget_from_instructions(message: &VersionedMessage) -> ComputeBudget {
             match ComputeBudgetInstruction::deserialize(&mut instruction.data.as_slice()) {
                 Ok(ComputeBudgetInstruction::SetComputeUnitLimit(units)) => limit = Some(units.into()),
                 Ok(ComputeBudgetInstruction::SetComputeUnitPrice(price)) => unit_price = Some(price),
+                Ok(ComputeBudgetInstruction::SetLoadedAccountsDataSizeLimit(bytes)) => loaded_bytes = bytes,
                 _ => {}
             }
         }
@@ -148,6 +196,7 @@ fn budget_from_instructions(message: &VersionedMessage) -> ComputeBudget {
         has_limit: limit.is_some(),
         unit_price,
         priority_fee: u64::try_from(priority_fee).unwrap_or(u64::MAX),
+        loaded_bytes: loaded_bytes.min(LOADED_BYTES_MAX),
     }
 }
 
@@ -161,10 +210,10 @@ fn write_locks(message: &VersionedMessage) -> u64 {
     (message.static_account_keys().len().saturating_sub(read_only) + loaded) as u64
 }
 
+/// The vote program is left out, as in Agave, because it verifies BLS keys.
 fn is_builtin(program: &Pubkey) -> bool {
-    const BUILTINS: [Pubkey; 9] = [
+    const BUILTINS: [Pubkey; 8] = [
         system_program::ID,
-        vote::ID,
         compute_budget::ID,
         bpf_loader::ID,
         bpf_loader_deprecated::ID,
@@ -188,7 +237,8 @@ mod tests {
             transaction.price(),
             Price {
                 reward_lamports,
-                cost_units
+                cost_units,
+                loaded_data_units: 16_384,
             }
         );
     }
@@ -263,14 +313,15 @@ mod tests {
         let cheap = Price {
             reward_lamports: 10,
             cost_units: 100,
+            loaded_data_units: 0,
         };
         let expensive = Price {
             reward_lamports: 11,
-            cost_units: 100,
+            ..cheap
         };
         let small = Price {
-            reward_lamports: 10,
             cost_units: 90,
+            ..cheap
         };
         assert!(expensive.priority() > cheap.priority() && small.priority() > cheap.priority());
     }

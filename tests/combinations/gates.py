@@ -8,7 +8,7 @@ from model import State
 
 # Neither changes what the other steps do. The second lowers the rent.
 GATES = {
-    "enable_sha512_syscall": "s512oDwgx8hjMnaQjXfqqrZroVj4HvC6TkN3iSSWXCh",
+    "enable_big_mod_exp_syscall": "expH2ppKPW2ANEdEmAjfhSEcnBQJfmoX4FjuNpe9ttg",
     "set_lamports_per_byte_to_696": "rntTjNZ9boq8owDxjGVFHPfWNQPDaKiM5JcjxmDGg47",
 }
 RENT_GATE = "set_lamports_per_byte_to_696"

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc};
 use sundog_ledger::MemoryStore;
 use sundog_runtime::{Bank, GenesisConfig, RootedAccounts};
 use sundog_tests::{
-    results::{self, Agreement, TransactionResult},
+    results::{self, TransactionResult},
     run::Run,
 };
 use sundog_types::{
@@ -129,11 +129,7 @@ fn generated_transactions_have_agaves_results_and_bank_hashes_under_both_protoco
                 return;
             };
             let signature = transaction.signatures[0];
-            assert_ne!(
-                ours.compare(theirs),
-                Agreement::Different,
-                "{signature}: {ours:?}, but {theirs:?}"
-            );
+            assert_eq!(ours, *theirs, "{signature}");
         });
         replayed.unwrap_or_else(|why| panic!("{name}: {why}"));
         assert_eq!(expected.next(), None);

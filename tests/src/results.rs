@@ -17,16 +17,6 @@ pub struct TransactionResult {
     pub logs: Vec<String>,
 }
 
-/// How a result compares with Agave's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Agreement {
-    Same,
-    /// The SVM of 4.2.2 logs "Program is not deployed" for a closed program, or for an account of a loader that is no
-    /// program. That of 4.4 logs "Program is not cached".
-    ClosedProgramLog,
-    Different,
-}
-
 impl TransactionResult {
     /// Reads the `meta` of a transaction in a `getBlock` response.
     #[must_use]
@@ -37,25 +27,6 @@ impl TransactionResult {
             cost_units: meta["costUnits"].as_u64()?,
             logs: Option::deserialize(&meta["logMessages"]).ok()?.unwrap_or_default(),
         })
-    }
-
-    /// Compares one of our results with Agave's.
-    #[must_use]
-    pub fn compare(&self, agave: &Self) -> Agreement {
-        if self == agave {
-            return Agreement::Same;
-        }
-        let mut reworded = self.clone();
-        for line in &mut reworded.logs {
-            if line == "Program is not deployed" {
-                "Program is not cached".clone_into(line);
-            }
-        }
-        if reworded == *agave {
-            Agreement::ClosedProgramLog
-        } else {
-            Agreement::Different
-        }
     }
 }
 

@@ -14,10 +14,11 @@ use sundog_rpc::{
 };
 use sundog_runtime::{
     Bank, Rules,
-    bank::{bundle, missing_syscalls, retained},
+    bank::{bundle, failure_notes::failure_note, retained},
 };
 use sundog_types::{
     Epoch, Hash, Pubkey, Slot,
+    alpenglow::Ranks,
     search::{Measure, Rank, Search},
     stakes::EpochStakes,
 };
@@ -192,6 +193,10 @@ impl BankView for BankFacts {
         self.bank.epoch_stakes(epoch)
     }
 
+    fn ranks(&self, epoch: Epoch) -> Option<Arc<Ranks>> {
+        self.bank.ranks(epoch)
+    }
+
     fn follows_3_1(&self) -> bool {
         self.bank.rules() == Rules::V3_1
     }
@@ -227,13 +232,13 @@ impl BankView for BankFacts {
     }
 }
 
-/// Converts the runtime's result. If a program needs a syscall that we lack, the logs say so, because the SVM does not.
+/// Converts the runtime's result. The logs name a gate or a missing syscall behind a failure, because the SVM does not.
 fn for_rpc(bank: &Bank, simulation: sundog_runtime::Simulation) -> Simulation {
     let note = simulation
         .outcome
         .as_ref()
         .ok()
-        .and_then(|meta| missing_syscalls::behind_failure(bank, meta));
+        .and_then(|meta| failure_note(bank, meta));
     let mut simulation = Simulation {
         outcome: simulation.outcome,
         loaded_accounts_data_size: simulation.loaded_bytes,

@@ -226,7 +226,7 @@ pub trait Chain: Send + Sync {
     fn forks(&self) -> ForksFacts;
     /// Whether all signatures of a transaction hold.
     fn is_signed(&self, transaction: &VersionedTransaction) -> bool {
-        !transaction.verify_with_results().contains(&false)
+        transaction.verify_and_hash_message().is_ok()
     }
     /// How many transactions at the start of a batch are signed. It may stop early, but never counts an unsigned one.
     fn count_signed(&self, transactions: &[VersionedTransaction]) -> usize {
@@ -429,6 +429,10 @@ pub trait BankView: Send + Sync {
     }
     /// The stakes of an epoch, if they are fixed and still kept.
     fn epoch_stakes(&self, _epoch: Epoch) -> Option<Arc<EpochStakes>> {
+        None
+    }
+    /// The validators of an epoch in the order of Alpenglow's certificates, if its stakes are fixed and still kept.
+    fn ranks(&self, _epoch: Epoch) -> Option<Arc<sundog_types::alpenglow::Ranks>> {
         None
     }
     /// The same as `NodeFacts::follows_3_1`.

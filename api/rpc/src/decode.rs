@@ -6,7 +6,6 @@ use crate::{
     BankView,
     encoding::{
         accounts::parsed,
-        instructions::revise,
         tokens::{Token, plain_amount, token_account},
     },
     error::Expired,
@@ -76,8 +75,7 @@ pub fn instruction(program: &Pubkey, accounts: &[Pubkey], data: &[u8]) -> Option
     keys.push(*program);
     let keys = AccountKeys::new(&keys, None);
     let compiled = CompiledInstruction::new_from_raw_parts(count, data.to_vec(), (0..count).collect());
-    let mut shown = parse_ui_instruction(&compiled, &keys, None);
-    revise(&mut shown, &compiled, &keys);
+    let shown = parse_ui_instruction(&compiled, &keys, None);
     let UiInstruction::Parsed(UiParsedInstruction::Parsed(mut parsed)) = shown else {
         return None;
     };

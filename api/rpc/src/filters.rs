@@ -5,11 +5,17 @@ use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_rpc_client_types::filter::RpcFilterType;
 use sundog_types::{
     Pubkey,
-    search::{Key, Search},
+    search::{Key, Search, TOKEN_PROGRAMS},
 };
 
 /// The most filters in one request.
 const FILTERS_MAX: usize = 4;
+/// Where a token account has its mint and its owner.
+const MINT_OFFSET: usize = 0;
+const OWNER_OFFSET: usize = 32;
+/// The length of a token account without extensions. Token-2022 has the account's type at this offset.
+const TOKEN_ACCOUNT_BYTES: usize = 165;
+const TYPE_ACCOUNT: &[u8] = &[2];
 
 /// Valid filters, with their bytes decoded.
 pub(crate) struct Filters(Vec<RpcFilterType>);
@@ -40,6 +46,45 @@ impl Filters {
             RpcFilterType::Memcmp(compare) => compare.bytes_match(account.data()),
             RpcFilterType::TokenAccountState => token_account(account.data()).is_some(),
         })
+    }
+
+    /// Refuses a token scan that compares anything but a whole address with the owner or the mint, as Agave does.
+    pub(crate) fn check_token_keys(&self, program: &Pubkey) -> Result<(), RpcError> {
+        if !TOKEN_PROGRAMS.contains(program) {
+            return Ok(());
+        }
+
+        // Agave ignores the mint filter once it has chosen its index by owner.
+        let has_owner = self.has_address_at(OWNER_OFFSET, "owner")?;
+        if !(has_owner && self.select_token_accounts(program)) {
+            self.has_address_at(MINT_OFFSET, "mint")?;
+        }
+        Ok(())
+    }
+
+    fn has_address_at(&self, offset: usize, name: &str) -> Result<bool, RpcError> {
+        let mut is_found = false;
+        for (_, bytes) in self.compared().filter(|(at, _)| *at == offset) {
+            if bytes.len() != size_of::<Pubkey>() {
+                return Err(RpcError::invalid_params(format!(
+                    "Incorrect byte length {} for SPL token {name} filter, expected 32",
+                    bytes.len()
+                )));
+            }
+            is_found = true;
+        }
+        Ok(is_found)
+    }
+
+    /// Whether one of them tells token accounts from mints.
+    fn select_token_accounts(&self, program: &Pubkey) -> bool {
+        let by_type = *program == sundog_cheats::token::TOKEN_2022
+            && self
+                .compared()
+                .any(|compared| compared == (TOKEN_ACCOUNT_BYTES, TYPE_ACCOUNT));
+        by_type
+            || self.0.contains(&RpcFilterType::TokenAccountState)
+            || self.0.contains(&RpcFilterType::DataSize(TOKEN_ACCOUNT_BYTES as u64))
     }
 
     /// The bytes that they compare, each with its offset.
@@ -74,7 +119,32 @@ mod tests {
     use proptest::{collection::vec, prelude::*};
     use solana_account::Account;
     use solana_rpc_client_types::filter::Memcmp;
-    use sundog_types::search::TOKEN_PROGRAMS;
+
+    #[test]
+    fn a_token_scan_needs_whole_addresses_unless_the_owner_index_serves_it() {
+        let check = |program: Pubkey, parts: &[(usize, usize)], size: Option<u64>| {
+            let compare = |(offset, length): &(usize, usize)| Memcmp::new_raw_bytes(*offset, vec![1; *length]);
+            let filters = parts.iter().map(compare).map(RpcFilterType::Memcmp);
+            let filters = Filters::new(filters.chain(size.map(RpcFilterType::DataSize)).collect()).unwrap();
+            filters.check_token_keys(&program).map_err(|error| error.message)
+        };
+        let refused = |text| Err(format!("Incorrect byte length {text} filter, expected 32"));
+
+        for program in TOKEN_PROGRAMS {
+            assert_eq!(check(program, &[(0, 36)], Some(82)), refused("36 for SPL token mint"));
+            assert_eq!(
+                check(program, &[(0, 36), (32, 8)], None),
+                refused("8 for SPL token owner")
+            );
+            assert_eq!(
+                check(program, &[(0, 8), (32, 32)], None),
+                refused("8 for SPL token mint")
+            );
+            assert_eq!(check(program, &[(0, 8), (32, 32)], Some(165)), Ok(()));
+            assert_eq!(check(program, &[(0, 32), (4, 36)], None), Ok(()));
+        }
+        assert_eq!(check(Pubkey::default(), &[(0, 36)], None), Ok(()));
+    }
 
     proptest! {
         #[test]

@@ -61,6 +61,7 @@ pub use chain::{BankView, Chain, History, HistoryReader};
 pub use commitment::Commitment;
 pub use error::{Expired, RpcError};
 pub use methods::cheats::export::{Export, SNAPSHOT_PATH};
+pub use methods::cheats::switches::LockedMethods;
 pub use methods::{method_names, providers::out_of_scope::searcher_refusal};
 pub use origin::Origin;
 pub use prices::{BlockPrices, Prices, RecentPrices};

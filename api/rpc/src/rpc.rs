@@ -8,7 +8,11 @@ use crate::{
     fork,
     methods::{
         self, METHODS, Method,
-        cheats::{self, export::Export, switches::Switches},
+        cheats::{
+            self,
+            export::Export,
+            switches::{LockedMethods, Switches},
+        },
         providers::{jito, out_of_scope},
     },
     params::Params,
@@ -185,6 +189,15 @@ impl Rpc {
             preflights: Preflights::default(),
             profiles: Profiles::default(),
             switches: Switches::default(),
+        }
+    }
+
+    /// An RPC that refuses these methods.
+    #[must_use]
+    pub fn locking(methods: LockedMethods) -> Self {
+        Self {
+            switches: Switches::new(methods),
+            ..Self::new()
         }
     }
 

@@ -57,6 +57,12 @@ pub enum Cheat {
     AssumeAbsent(Pubkey),
     /// Ends that assumption, because the source has no account there.
     ConfirmAbsent(Pubkey),
+    /// Changes or creates a mint. Without a `program`, a new one belongs to SPL Token.
+    SetMint {
+        mint: Pubkey,
+        program: Option<Pubkey>,
+        change: MintChange,
+    },
 }
 
 /// New values for an account. Fields that are `None` keep theirs.
@@ -111,6 +117,26 @@ pub struct TokenChange {
     pub close_authority: Option<Option<Pubkey>>,
 }
 
+/// New values for a mint. Fields that are `None` keep theirs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MintChange {
+    pub decimals: Option<u8>,
+    /// In base units.
+    pub supply: Option<u64>,
+    pub mint_authority: Option<Option<Pubkey>>,
+    pub confidential: Option<ConfidentialMintChange>,
+}
+
+/// New values for Token-2022's confidential transfer extension, which is added if the mint lacks it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConfidentialMintChange {
+    pub authority: Option<Option<Pubkey>>,
+    /// An ElGamal public key.
+    pub auditor: Option<Option<[u8; 32]>>,
+    /// A new extension approves them.
+    pub approves_new_accounts: Option<bool>,
+}
+
 /// Where the clock moves to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Destination {
@@ -152,4 +178,14 @@ pub enum Refusal {
          instead, on a chain with a small --slots-per-epoch"
     )]
     NeedsLedgerEpoch,
+    #[error("mint {mint} is owned by {owner}, which is neither the SPL Token nor the Token-2022 program")]
+    NoTokenProgram { mint: Pubkey, owner: Pubkey },
+    #[error("mint {mint} is owned by {owner}, not the requested token program")]
+    OtherTokenProgram { mint: Pubkey, owner: Pubkey },
+    #[error("account {0} is not a valid mint")]
+    NotMint(Pubkey),
+    #[error(
+        "confidential transfer mints require the Token-2022 program (set tokenProgram to the Token-2022 program id)"
+    )]
+    NeedsToken2022,
 }

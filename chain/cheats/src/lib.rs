@@ -22,6 +22,7 @@ mod cheat;
 pub mod clock;
 pub mod detached;
 pub mod gate_schedule;
+mod mint;
 mod payload;
 mod plan;
 pub mod program;
@@ -32,7 +33,7 @@ mod tests;
 mod timeline;
 pub mod token;
 
-pub use cheat::{AccountChange, Cheat, Destination, Refusal, TokenChange};
+pub use cheat::{AccountChange, Cheat, ConfidentialMintChange, Destination, MintChange, Refusal, TokenChange};
 /// Account data as Surfpool's methods take it.
 pub use hex::{decode as from_hex, encode as to_hex};
 pub use payload::Payload;
@@ -116,5 +117,13 @@ fn own_account(data: Vec<u8>) -> Account {
         owner: PROGRAM,
         executable: false,
         rent_epoch: u64::MAX,
+    }
+}
+
+/// What a cheat starts from where no account exists. Its rent epoch is 0, as in Surfpool.
+fn new_account() -> Account {
+    Account {
+        rent_epoch: 0,
+        ..Account::default()
     }
 }

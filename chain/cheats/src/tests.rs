@@ -96,7 +96,7 @@ fn import(address: Pubkey, lamports: u64) -> Cheat {
         address,
         account: Account {
             lamports,
-            ..Account::default()
+            ..new_account()
         }
         .into(),
     }
@@ -115,7 +115,7 @@ fn fields_that_are_left_out_stay_and_zero_lamports_remove_the_account() {
             lamports: 7,
             data: b"data".to_vec(),
             owner: B,
-            ..Account::default()
+            ..new_account()
         }
     );
     state.apply(set(A, Some(0), None, None)).unwrap();
@@ -681,4 +681,60 @@ fn an_account_stops_being_provisional_when_it_is_confirmed_reset_or_overwritten(
         accounts.apply(cheat.clone()).unwrap();
         assert!(!provisional::is_provisional(&accounts, &A), "{cheat:?}");
     }
+}
+
+#[test]
+fn a_mint_is_created_and_then_keeps_what_a_change_leaves_out() {
+    let mut state = Accounts::new();
+    let mut set_mint = |mint, program, change| {
+        let result = state.apply(Cheat::SetMint { mint, program, change });
+        result.map(|()| state.0[&mint].clone())
+    };
+    let plain = MintChange {
+        decimals: Some(6),
+        mint_authority: Some(Some(B)),
+        ..MintChange::default()
+    };
+    let created = set_mint(A, Some(token::TOKEN_2022), plain.clone()).unwrap();
+    assert_eq!((created.data.len(), created.lamports), (82, (128 + 82) * 6_960));
+
+    let confidential = |change| MintChange {
+        supply: Some(9),
+        confidential: Some(change),
+        ..MintChange::default()
+    };
+    let audited = confidential(ConfidentialMintChange {
+        auditor: Some(Some([7; 32])),
+        ..Default::default()
+    });
+    let extended = set_mint(A, None, audited.clone()).unwrap();
+    assert_eq!(
+        extended.data[..46],
+        [&[1, 0, 0, 0], B.as_ref(), &9_u64.to_le_bytes(), &[6, 1]].concat()
+    );
+    assert_eq!(
+        extended.data[165..],
+        [&[1, 4, 0, 65, 0][..], &[0; 32], &[1], &[7; 32]].concat()
+    );
+    assert_eq!(extended.lamports, (128 + 235) * 6_960);
+
+    let manual = confidential(ConfidentialMintChange {
+        approves_new_accounts: Some(false),
+        ..Default::default()
+    });
+    assert_eq!(
+        set_mint(A, None, manual).unwrap().data[202..],
+        [&[0][..], &[7; 32]].concat()
+    );
+
+    let other = Refusal::OtherTokenProgram {
+        mint: A,
+        owner: token::TOKEN_2022,
+    };
+    assert_eq!(set_mint(A, Some(token::TOKEN), plain.clone()), Err(other));
+    assert_eq!(set_mint(B, None, audited), Err(Refusal::NeedsToken2022));
+    assert_eq!(
+        set_mint(B, Some(A), plain),
+        Err(Refusal::NoTokenProgram { mint: B, owner: A })
+    );
 }

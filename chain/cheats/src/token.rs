@@ -124,7 +124,7 @@ impl Draft<'_> {
             lamports: self.state.minimum_balance(length),
             data,
             owner: *program,
-            ..Account::default()
+            ..crate::new_account()
         }
     }
 }

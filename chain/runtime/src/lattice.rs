@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn a_remembered_element_is_used_only_for_the_same_account() {
         let key = Pubkey::new_from_array([1; 32]);
-        let version = |lamports| AccountSharedData::new(lamports, 5_000, &key);
+        let version = |lamports| AccountSharedData::new_with_data(lamports, vec![0; 5_000], &key);
         let (mut elements, mut sum, mut expected) = <(Elements, Lattice, Lattice)>::default();
 
         for (before, after) in [

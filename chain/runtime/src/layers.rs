@@ -209,7 +209,7 @@ mod tests {
             let key = Pubkey::new_from_array([*key; 32]);
             layer
                 .accounts
-                .insert(key, AccountSharedData::new(*lamports, 0, &Pubkey::default()));
+                .insert(key, AccountSharedData::empty(*lamports, &Pubkey::default()));
         }
         Arc::new(layer)
     }

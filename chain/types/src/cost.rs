@@ -12,6 +12,13 @@ pub const UNITS_MAX: u32 = 1_400_000;
 /// The most bytes of accounts that one transaction may load.
 pub const LOADED_BYTES_MAX: u32 = 64 << 20;
 
+/// What a signature costs that a precompile checks, in compute units.
+pub const SECP256K1_SIGNATURE: u64 = 6_690;
+/// The same for P-256.
+pub const SECP256R1_SIGNATURE: u64 = 4_800;
+/// The same for Ed25519, with strict verification.
+pub const ED25519_SIGNATURE: u64 = 2_400;
+
 const SIGNATURE: u64 = 720;
 const WRITE_LOCK: u64 = 300;
 /// Bytes of instruction data for one unit.

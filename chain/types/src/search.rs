@@ -2,7 +2,6 @@
 
 use crate::Pubkey;
 use solana_account::{AccountSharedData, ReadableAccount as _};
-use std::cmp::Reverse;
 
 /// The SPL Token program and Token-2022, whose accounts begin alike.
 pub const TOKEN_PROGRAMS: [Pubkey; 2] = [
@@ -149,27 +148,24 @@ impl Measure {
     }
 }
 
-/// An account's position in a list of the largest. Of two equal amounts, the lower address ranks higher.
+/// An account's position in a list of the largest. Of two equal amounts, the higher address ranks higher, as in Agave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
     pub amount: u64,
-    address: Reverse<Pubkey>,
+    address: Pubkey,
 }
 
 impl Rank {
     /// The rank of the account at an address.
     #[must_use]
     pub const fn new(amount: u64, address: Pubkey) -> Self {
-        Self {
-            amount,
-            address: Reverse(address),
-        }
+        Self { amount, address }
     }
 
     /// The account's address.
     #[must_use]
     pub const fn address(&self) -> Pubkey {
-        self.address.0
+        self.address
     }
 
     /// Adds it to a list of at most `max` ranks, the highest first. Returns the one for which there is no room.

@@ -71,11 +71,11 @@ test('an upgrade is rehearsed with a feature gate, settings for one node and a r
   const localnet = await Localnet.start({ validators: 1, fast: true, alpenglow: true, cheatcodes: true });
   t.after(() => localnet.stop());
   const settings = async () => JSON.parse(await localnet.order('status', '--json', '--measure=1')).map(({ build }) => build.settings);
-  const gate = () => JSON.parse(execFileSync(process.env.SUNDOG_PROGRAM, ['features', 'sha512', '--json', '--dir', localnet.directory])).features[0];
+  const gate = () => JSON.parse(execFileSync(process.env.SUNDOG_PROGRAM, ['features', 'big_mod_exp', '--json', '--dir', localnet.directory])).features[0];
 
-  await localnet.activateFeature('enable_sha512_syscall');
+  await localnet.activateFeature('enable_big_mod_exp_syscall');
   assert.equal(gate().pending, true);
-  await localnet.activateFeature('enable_sha512_syscall', { travel: true });
+  await localnet.activateFeature('enable_big_mod_exp_syscall', { travel: true });
   assert.equal(gate().active, true);
   await assert.rejects(localnet.activateFeature('sha512'), /not a feature gate/);
 

@@ -79,10 +79,10 @@ class Faults(unittest.TestCase):
 
     def test_an_upgrade_is_rehearsed_with_a_gate_settings_for_one_node_and_a_rolling_restart(self) -> None:
         with Localnet(validators=1, fast=True, alpenglow=True, cheatcodes=True) as localnet:
-            localnet.activate_feature("enable_sha512_syscall")
-            self.assertIn("enable_sha512_syscall is pending", localnet.order("status", "--measure=1"))
-            localnet.activate_feature("enable_sha512_syscall", travel=True)
-            self.assertIn("has been active since epoch 1", localnet.order("activate-feature", "enable_sha512_syscall"))
+            localnet.activate_feature("enable_big_mod_exp_syscall")
+            self.assertIn("enable_big_mod_exp_syscall is pending", localnet.order("status", "--measure=1"))
+            localnet.activate_feature("enable_big_mod_exp_syscall", travel=True)
+            self.assertIn("has been active since epoch 1", localnet.order("activate-feature", "enable_big_mod_exp_syscall"))
 
             localnet.add(binary=os.environ["SUNDOG_PROGRAM"], settings={"ledger-slots": 512, "known-peers": False})
             localnet.rolling_restart(settings={"workers": 1})

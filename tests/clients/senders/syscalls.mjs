@@ -13,10 +13,10 @@ import { promisify } from 'node:util';
 import { FINALIZED_MS, until } from '../cluster.mjs';
 import { BASE64, SOL, address, base64, sender, signature } from './sender.mjs';
 
-/** An SBPF v3 program whose code is `call sol_sha512; exit`. */
+/** An SBPF v3 program whose code is `call sol_big_mod_exp; exit`. */
 const ELF = 'f0VMRgIBAQAAAAAAAAAAAAMA9wABAAAAAAAAAAEAAABAAAAAAAAAAAAAAAAAAAAAAwAAAEAAOAABAEAAAAAAAAEAAAAB'
-  + 'AAAAeAAAAAAAAAAAAAAAAQAAAAAAAAABAAAAEAAAAAAAAAAQAAAAAAAAAAgAAAAAAAAAhQAAAMzNKZKVAAAAAAAAAA==';
-const NAMED = /calls the syscall sol_sha512, which needs a new chain with --activate-feature enable_sha512_syscall/;
+  + 'AAAAeAAAAAAAAAAAAAAAAQAAAAAAAAABAAAAEAAAAAAAAAAQAAAAAAAAAAgAAAAAAAAAhQAAABVMDniVAAAAAAAAAA==';
+const NAMED = /calls the syscall sol_big_mod_exp, which needs a new chain with --activate-feature enable_big_mod_exp_syscall/;
 
 /** Serves a cluster that has the program at these addresses, and returns its URL. */
 async function source(t, programs) {

@@ -103,7 +103,8 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
     (
         "tools/gateway",
         Io::Yes,
-        "chain/types chain/runtime validator/faults validator/net validator/storage api/rpc api/client api/server",
+        "chain/types chain/runtime gulfstream validator/faults validator/net validator/storage api/rpc api/client \
+         api/server",
     ),
     ("tools/relay", Io::Yes, "chain/types validator/faults validator/net"),
     (

@@ -34,6 +34,23 @@ fn last_path(localnet: &Localnet) -> String {
 fn the_finality_path_follows_the_online_stake_and_a_halt_is_diagnosed() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = start(directory.path(), &["--alpenglow", "--faults"]);
+    let ranks = call(&localnet, 0, "getVatActiveSetRankMap", json!([0])).expect("a response")["value"].take();
+    let stakes = ranks["validators"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|member| member["stake"].as_u64());
+    let stakes = Vec::from_iter(stakes.flatten());
+    assert!(
+        stakes.is_sorted_by(|a, b| a >= b) && ranks["totalStake"] == stakes.iter().sum::<u64>(),
+        "{ranks}"
+    );
+    let only = json!([0, {"identity": ranks["validators"][1]["nodePubkey"]}]);
+    let only = call(&localnet, 0, "getVatActiveSetRankMap", only).expect("a response");
+    assert_eq!(only["value"]["validators"], json!([ranks["validators"][1]]));
+    let far = call(&localnet, 0, "getVatActiveSetRankMap", json!([1_u64 << 40])).expect("a response");
+    assert!(far["value"].is_null());
+
     let certificate = call(&localnet, 0, "getAgGenesisCert", json!([])).expect("a response");
     assert_eq!(
         (&certificate["block"]["slot"], &certificate["signature"]["bitmap"]),

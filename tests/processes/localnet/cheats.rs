@@ -231,3 +231,49 @@ fn an_exported_snapshot_starts_another_chain_without_cheatcodes() {
     assert!(refusal(&["--reset", "--rules=3.1"]).contains("4.4 rules"));
     assert!(refusal(&["--reset", "--rules=4.4", "--agave", &file]).contains("Agave would not apply cheats"));
 }
+
+#[test]
+fn a_mint_can_be_set_while_other_methods_are_locked() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let flags = [
+        "--cheatcodes",
+        "--instant",
+        "--validators=1",
+        "--lock-cheatcodes=requestAirdrop,surfnet_setAccount",
+    ];
+    let localnet = start(directory.path(), &flags);
+    let ask = |method: &str, params: Value| call(&localnet, 0, method, params);
+
+    let update =
+        json!({"decimals": 6, "supply": 70, "mintAuthority": address(2), "confidential": {"authority": address(3)}});
+    let token_2022 = sundog_cheats::token::TOKEN_2022.to_string();
+    ask("surfnet_setMint", json!([address(1), update, token_2022])).expect("a new mint");
+    ask(
+        "surfnet_setMint",
+        json!([address(1), {"mintAuthority": "null", "confidential": {"authority": null}}]),
+    )
+    .expect("a change");
+    let mint = account(&localnet, 0, &address(1), "confirmed")["data"]["parsed"]["info"].take();
+    assert_eq!(
+        json!([mint["decimals"], mint["supply"], mint["mintAuthority"]]),
+        json!([6, "70", null])
+    );
+    assert_eq!(
+        mint["extensions"][0]["state"],
+        json!({"authority": null, "autoApproveNewAccounts": true, "auditorElgamalPubkey": null})
+    );
+
+    let no_point = json!({"confidential": {"auditorElgamalPubkey": address(255)}});
+    assert!(ask("surfnet_setMint", json!([address(1), no_point])).is_err_and(|why| why.contains("invalid ElGamal")));
+
+    ask("surfnet_enableCheatcode", json!(["all"])).expect("it enables the others");
+    for (method, value) in [
+        ("requestAirdrop", json!(SOL)),
+        ("surfnet_setAccount", json!({"lamports": SOL})),
+    ] {
+        assert!(
+            ask(method, json!([address(4), value])).is_err_and(|why| why.contains("disabled")),
+            "{method}"
+        );
+    }
+}

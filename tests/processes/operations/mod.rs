@@ -12,6 +12,7 @@ mod private_cluster;
 mod recordings;
 mod released_data;
 mod standalone;
+mod unimplemented_gates;
 mod unresponsive_nodes;
 mod upgrades;
 mod wrong_files;

@@ -51,7 +51,7 @@ const READERS: &[&str] = &[
     "localnet time-travel --slot 9000",
     "localnet pause-clock",
     "localnet resume-clock",
-    "localnet activate-feature enable_sha512_syscall",
+    "localnet activate-feature enable_big_mod_exp_syscall",
     "features",
     "validator exit --force --ledger LEDGER",
     "validator monitor --ledger LEDGER",

@@ -137,13 +137,18 @@ fn compare(root: &Path, options: &str, code: u8, tests: fn(&Client)) -> (Option<
 
 #[test]
 fn an_upcoming_gate_that_breaks_a_transaction_is_named_with_the_line() {
-    let (code, report, said) = compare(with_other_deposit().path(), "--upcoming", 0, suite);
+    let (code, report, said) = compare(
+        with_other_deposit().path(),
+        "--deactivate-feature=virtual_address_space_adjustments --upcoming",
+        0,
+        suite,
+    );
     assert_eq!(code, Some(1), "{report}{said}");
     for text in [
         "1 of 2 transactions changed under the upcoming feature gates",
         "1. vault 0x01 at src/vault.rs:35, in 1 transaction\n  gate      virtual_address_space_adjustments\n",
         "  line      *self.balance -= amount;\n  result    success -> ",
-        "Not tried: alpenglow (",
+        "Not tried: alpenglow_fast_leader_handover, block_revenue_sharing (",
         "does not carry over",
     ] {
         assert!(report.contains(text), "{text}\n{report}");

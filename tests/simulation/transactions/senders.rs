@@ -141,7 +141,8 @@ fn congestion_keeps_a_cheap_write_out_of_every_leaders_blocks_and_the_reported_p
             .map(|outbid| outbid.winning_price)
             .max()
             .expect("it was outbid");
-        assert!((900_000..1_100_000).contains(&winning_price), "{winning_price}");
+        // The fillers pay 1,000,000. The default limit on loaded data adds a third to this payment's cost.
+        assert!((1_200_000..1_400_000).contains(&winning_price), "{winning_price}");
 
         let [too_low, enough] =
             [winning_price * 9 / 10, winning_price].map(|price| payment(&world, &faucet, &HOT, price));

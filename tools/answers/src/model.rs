@@ -74,7 +74,7 @@ impl Model {
             by_slot: BTreeMap::new(),
             lacks_forks: false,
             rolling_sysvars: ROLLING_SYSVAR_BYTES
-                .map(|bytes| AccountSharedData::new(bank.rent_minimum(bytes), 0, &sysvar::ID)),
+                .map(|bytes| AccountSharedData::empty(bank.rent_minimum(bytes), &sysvar::ID)),
         };
 
         let mut first = Block {

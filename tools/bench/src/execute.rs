@@ -7,7 +7,6 @@ use solana_keypair::Keypair;
 use solana_message::{Message, VersionedMessage};
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
-use solana_vote_interface::{instruction::tower_sync, state::TowerSync};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -18,7 +17,7 @@ use sundog_runtime::{
     Bank, RootedAccounts,
     genesis::{GenesisRules, GenesisValidator, Inflation, LocalnetGenesis, bls_key},
 };
-use sundog_types::{Hash, Pubkey, Signature, payments::transfer};
+use sundog_types::{Hash, Pubkey, Signature, payments::transfer, vote::VoteOnWire};
 
 /// Transfers in a block; no two share an account.
 const TRANSFERS: usize = 2_500;
@@ -106,9 +105,10 @@ impl Scene {
 
     /// One vote from every validator.
     fn votes(&self) -> Vec<VersionedTransaction> {
-        let sync = TowerSync::new_from_slots(vec![self.root.slot().get()], self.root.hash(), None);
+        let slot = self.root.slot().get();
         let vote = |(number, voter): (usize, &Keypair)| {
-            let instruction = tower_sync(&pubkey(5, number), &voter.pubkey(), sync.clone());
+            let instruction =
+                VoteOnWire::consecutive(pubkey(5, number), slot..=slot, self.root.hash()).instruction(voter.pubkey());
             let blockhash = self.root.last_blockhash();
             let message = Message::new_with_blockhash(&[instruction], Some(&voter.pubkey()), &blockhash);
             let signature = voter.sign_message(&message.serialize());

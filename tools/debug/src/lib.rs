@@ -36,6 +36,7 @@ mod nodes;
 mod origin;
 mod profile;
 mod project_files;
+mod recent_gates;
 pub mod report;
 mod sources;
 mod steps;

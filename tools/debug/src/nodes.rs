@@ -127,6 +127,7 @@ fn report(nodes: &dyn Source, workspace: &Workspace, runs: &[Run], slot: Option<
         mismatches,
         programs: traced.programs(),
         failure: failure::find(&traced, workspace),
+        gates: crate::recent_gates::behind_failure(&traced.recording),
         profile: Some(profile::of(&traced)),
         divergence,
     })

@@ -15,6 +15,8 @@ pub struct Report {
     pub mismatches: Vec<String>,
     pub programs: Vec<Program>,
     pub failure: Option<Failure>,
+    /// The recent feature gates without which the transaction would succeed.
+    pub gates: Vec<FailingGate>,
     pub profile: Option<Profile>,
     pub divergence: Option<Divergence>,
 }
@@ -58,6 +60,16 @@ pub struct Failure {
     pub function: Option<String>,
     /// The message of a panic, if the program logged it.
     pub panic: Option<String>,
+}
+
+/// A feature gate that makes a transaction fail.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub struct FailingGate {
+    pub name: &'static str,
+    /// What to change in the program.
+    pub fix: &'static str,
+    /// The flag that creates a chain without the gate.
+    pub flag: String,
 }
 
 /// What can give a failure its source line.

@@ -137,7 +137,7 @@ pub enum Effect {
     Publish(Arc<View>),
     /// Tell subscribers and the log what happened.
     Event(Event),
-    /// End this node, and tell the operator why: another instance runs with the same identity.
+    /// End this node, and tell the operator why: another instance has its identity, or it lacks a feature gate.
     Stop { why: String },
     /// Send an Alpenglow vote or certificate to a peer, as a QUIC datagram.
     SendVote {

@@ -40,6 +40,9 @@ struct Connection {
 
 impl Connection {
     async fn new(url: &str) -> Result<Self, ExportError> {
+        // `async-nats` uses the default provider, and would panic without one. An error means that one is installed.
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+
         let address: ServerAddr = url.parse().map_err(unavailable)?;
         let decode = |text: &str| {
             percent_decode_str(text)

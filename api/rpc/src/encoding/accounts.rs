@@ -22,6 +22,14 @@ const BASE58_BYTES_MAX: usize = 128;
 /// The compression level of zstd; 0 is its own default.
 const ZSTD_LEVEL: i32 = 0;
 
+/// What Agave shows for an account that does not exist. The SDK's own default has another rent epoch.
+pub(crate) fn absent_account() -> AccountSharedData {
+    AccountSharedData::from(solana_account::Account {
+        rent_epoch: 0,
+        ..Default::default()
+    })
+}
+
 /// An account as a caller wants to see it. Its data is encoded only while it is written: it may be 10 MiB.
 pub(crate) struct Shown<'a> {
     account: &'a AccountSharedData,
@@ -214,7 +222,7 @@ mod tests {
         let wanted = Arc::new(());
         // Around the length of one base64 part, and across several pieces of text.
         for length in [0, 1, 2, 767, 768, 769, 200_000] {
-            let mut account = AccountSharedData::new(u64::MAX, 0, &Pubkey::new_from_array([7; 32]));
+            let mut account = AccountSharedData::empty(u64::MAX, &Pubkey::new_from_array([7; 32]));
             let bytes: Vec<u8> = (0..=250).cycle().take(length).collect();
             account.set_data_from_slice(&bytes);
             let base58 = || "2g".to_owned();

@@ -1,7 +1,6 @@
 //! On-chain data as text: accounts, tokens and transactions.
 
 pub(crate) mod accounts;
-pub(crate) mod instructions;
 mod older;
 pub(crate) mod tokens;
 pub(crate) mod transactions;

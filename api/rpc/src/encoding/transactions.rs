@@ -1,6 +1,6 @@
 //! Transactions and their outcomes as text: Agave's own encoder, given what the ledger keeps.
 
-use super::{instructions::revise_transaction, tokens::plain_amount};
+use super::tokens::plain_amount;
 use crate::{chain::Chain, error::RpcError, rewards::CommissionUnit};
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_transaction_context::transaction::TransactionReturnData;
@@ -45,7 +45,6 @@ impl Shape {
 /// # Errors
 /// If it has a version that the caller does not know.
 pub(crate) fn encode_transaction(
-    chain: &dyn Chain,
     executed: &ExecutedTransaction,
     shape: &Shape,
 ) -> Result<EncodedTransactionWithStatusMeta, RpcError> {
@@ -53,8 +52,6 @@ pub(crate) fn encode_transaction(
         transaction: executed.transaction.clone(),
         meta: stored(recorded(&executed.meta)),
     };
-    let is_revised = shape.encoding == UiTransactionEncoding::JsonParsed && !chain.node().follows_3_1();
-    let source = is_revised.then(|| transaction.clone());
     // The encoder shows accounts alone only for the transactions of a block.
     let block = ConfirmedBlock {
         previous_blockhash: String::new(),
@@ -75,13 +72,9 @@ pub(crate) fn encode_transaction(
         .encode_with_options(shape.encoding, options)
         .map_err(|EncodeError::UnsupportedTransactionVersion(version)| RpcError::unsupported_version(version))?;
     let mut transactions = encoded.transactions.unwrap_or_default();
-    let mut shown = transactions
+    transactions
         .pop()
-        .ok_or_else(|| RpcError::internal("these details show no transactions"))?;
-    if let Some(source) = source {
-        revise_transaction(&mut shown, &source);
-    }
-    Ok(shown)
+        .ok_or_else(|| RpcError::internal("these details show no transactions"))
 }
 
 /// The outcome of a transaction as Agave records it.

@@ -1,7 +1,7 @@
 //! Names the instructions and errors of the programs that every chain has, which publish no IDL.
 
 use solana_address::Address as Pubkey;
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 use solana_message::{AccountKeys, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{compute_budget, stake, system_program};
 use solana_stake_interface::error::StakeError;

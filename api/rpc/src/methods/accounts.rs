@@ -115,6 +115,8 @@ pub(super) fn get_program_accounts(chain: &dyn Chain, mut params: Params, text: 
         config.account_config.commitment,
         config.account_config.min_context_slot,
     )?;
+    filters.check_token_keys(&program)?;
+
     let view = View::new(&config.account_config, UiAccountEncoding::Binary);
     let mut found = scan(&*bank, &filters.search(program), view, text, &|account| {
         filters.pass(account)

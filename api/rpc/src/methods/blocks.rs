@@ -102,7 +102,7 @@ pub(crate) fn write_block(
         TransactionDetails::Full | TransactionDetails::Accounts => {
             text.raw(r#""transactions":"#)?;
             text.list(transactions, |text, record| {
-                text.json(&encode_transaction(chain, record, shape)?)
+                text.json(&encode_transaction(record, shape)?)
             })?;
             text.raw(",")?;
         }

@@ -10,7 +10,7 @@ use crate::{
 };
 use serde_json::{Value, json};
 use solana_account::ReadableAccount as _;
-use solana_rpc_client_types::config::{CommitmentConfig, RpcBlockProductionConfig, RpcContextConfig};
+use solana_rpc_client_types::config::{RpcBlockProductionConfig, RpcContextConfig, RpcLeaderScheduleConfig};
 use solana_sdk_ids::sysvar;
 use solana_slot_history::{Check, SlotHistory};
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
@@ -20,16 +20,6 @@ use sundog_types::{Epoch, Pubkey, Slot, compact::CompactCollect, schedule::Leade
 const SLOT_LEADERS_MAX: usize = 5_000;
 /// The most slots in one request for block production: more than an epoch of the public clusters.
 const PRODUCTION_SLOTS_MAX: u64 = 500_000;
-
-/// The options of `getLeaderSchedule`. The published client types predate `keyByVoteAccount`.
-#[derive(Default, serde::Deserialize)]
-#[serde(rename_all = "camelCase", expecting = "struct RpcLeaderScheduleConfig")]
-struct ScheduleConfig {
-    identity: Option<String>,
-    key_by_vote_account: Option<bool>,
-    #[serde(flatten)]
-    commitment: Option<CommitmentConfig>,
-}
 
 /// `getEpochInfo`
 pub(super) fn get_epoch_info(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
@@ -103,7 +93,7 @@ pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params, text: &mut
 /// `getLeaderSchedule`
 pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(0, 2)?;
-    let (slot, config): (Option<u64>, ScheduleConfig) = if params.is_object(0) {
+    let (slot, config): (Option<u64>, RpcLeaderScheduleConfig) = if params.is_object(0) {
         (None, params.config(0)?)
     } else {
         (params.take(0)?, params.config(1)?)

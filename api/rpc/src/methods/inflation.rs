@@ -68,7 +68,22 @@ pub(super) fn get_inflation_reward(chain: &dyn Chain, mut params: Params, text: 
     {
         return Err(error);
     }
-    text.list(addresses, |text, address| text.json(&paid.get(&address)))
+
+    text.list(addresses, |text, address| {
+        text.json(&paid.get(&address).map(|reward| ShownReward {
+            reward,
+            block_reward_amount: None,
+        }))
+    })
+}
+
+/// A reward with the field that Agave 4.5 adds. It is `null` until validators share their block revenue.
+#[derive(serde::Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ShownReward<'a> {
+    #[serde(flatten)]
+    reward: &'a RpcInflationReward,
+    block_reward_amount: Option<u64>,
 }
 
 /// The error for a bank that has not paid all stake rewards yet, where `null` would wrongly mean "earned nothing".

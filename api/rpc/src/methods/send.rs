@@ -8,7 +8,6 @@ use crate::{
     commitment::Commitment,
     encoding::{
         accounts::encode_account,
-        instructions::revise_inner,
         tokens::token_balance,
         transactions::recorded,
         wire::{DecodedTransaction, decode_transaction},
@@ -282,17 +281,16 @@ fn require_success(chain: &dyn Chain, simulation: &Simulation, decoded: &Decoded
         pre_token_balances: None,
         post_token_balances: None,
         loaded_addresses: None,
-        ..simulation_result(chain, simulation, decoded, false)
+        ..simulation_result(simulation, decoded, None)
     };
     Err(RpcError::new(error::PREFLIGHT_FAILURE, message).with_data(to_json(data)?))
 }
 
-/// A simulation in its wire format, without the parts that are only sent on request.
+/// A simulation in its wire format. It has inner instructions only if they are given an encoding.
 pub(super) fn simulation_result(
-    chain: &dyn Chain,
     simulation: &Simulation,
     decoded: &DecodedTransaction,
-    inner: bool,
+    inner_encoding: Option<UiTransactionEncoding>,
 ) -> RpcSimulateTransactionResult {
     let ran = simulation.outcome.is_ok();
     let refused = |error: &TransactionError| StatusMeta {
@@ -304,15 +302,12 @@ pub(super) fn simulation_result(
         decoded.transaction.message.static_account_keys(),
         Some(&meta.loaded_addresses),
     );
-    let groups = inner.then(|| meta.inner_instructions.unwrap_or_default());
-    let parse = |group: InnerInstructions| {
-        let mut shown = parse_ui_inner_instructions(group.clone(), &keys);
-        if !chain.node().follows_3_1() {
-            revise_inner(&mut shown, &group, &keys);
-        }
-        shown
+    let groups = inner_encoding.map(|_| meta.inner_instructions.unwrap_or_default());
+    let encode = |group: InnerInstructions| match inner_encoding {
+        Some(UiTransactionEncoding::Json) => group.into(),
+        _ => parse_ui_inner_instructions(group, &keys),
     };
-    let parsed = |groups: Vec<_>| groups.into_iter().map(parse).collect();
+    let encode_all = |groups: Vec<_>| groups.into_iter().map(encode).collect();
     let balances = |balances: Vec<_>| balances.into_iter().map(Into::into).collect();
     RpcSimulateTransactionResult {
         err: meta.status.err().map(Into::into),
@@ -321,7 +316,7 @@ pub(super) fn simulation_result(
         units_consumed: Some(meta.compute_units_consumed.unwrap_or(0)),
         loaded_accounts_data_size: Some(simulation.loaded_accounts_data_size),
         return_data: meta.return_data.map(Into::into),
-        inner_instructions: groups.map(parsed),
+        inner_instructions: groups.map(encode_all),
         replacement_blockhash: None,
         fee: ran.then_some(meta.fee),
         pre_balances: ran.then_some(meta.pre_balances),
@@ -336,6 +331,7 @@ pub(super) fn simulation_result(
 pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 2)?;
     let text: String = params.take(0)?;
+    let inner_encoding = inner_instructions_encoding(&params)?;
     let config: RpcSimulateTransactionConfig = params.config(1)?;
     if config.sig_verify && config.replace_recent_blockhash {
         return Err(RpcError::invalid_params(
@@ -369,7 +365,11 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
         bank.simulate(&decoded.transaction)?
     };
     let mut held = answer.borrow(0)?;
-    let mut result = simulation_result(chain, &simulation, &decoded, config.inner_instructions);
+    let mut result = simulation_result(
+        &simulation,
+        &decoded,
+        config.inner_instructions.then_some(inner_encoding),
+    );
     result.replacement_blockhash = replacement;
     if simulation
         .outcome
@@ -389,6 +389,17 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
         result.accounts = Some(accounts_after(&*bank, &simulation, &wanted, keys, &mut held)?);
     }
     write_with_context(chain, bank.slot().get(), answer, |answer| answer.json(&result))
+}
+
+/// An option of Agave 4.5, which the published client types predate.
+fn inner_instructions_encoding(params: &Params) -> Result<UiTransactionEncoding, RpcError> {
+    let encoding = params.field(1, "innerInstructionsEncoding")?;
+    match encoding.unwrap_or(UiTransactionEncoding::JsonParsed) {
+        encoding @ (UiTransactionEncoding::Json | UiTransactionEncoding::JsonParsed) => Ok(encoding),
+        other => Err(RpcError::invalid_params(format!(
+            "unsupported inner instructions encoding: {other}. Supported encodings: json, jsonParsed"
+        ))),
+    }
 }
 
 /// Shows what the accounts of a transaction have that was refused before it ran.

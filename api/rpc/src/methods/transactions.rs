@@ -12,7 +12,7 @@ use crate::{
 };
 use solana_rpc_client_types::{
     config::{
-        CommitmentConfig, RpcEncodingConfigWrapper, RpcSignaturesForAddressConfig, RpcTransactionConfig,
+        RpcEncodingConfigWrapper, RpcSignatureStatusConfig, RpcSignaturesForAddressConfig, RpcTransactionConfig,
         UiTransactionEncoding,
     },
     response::RpcConfirmedTransactionStatusWithSignature,
@@ -26,22 +26,11 @@ const SIGNATURE_STATUSES_MAX: usize = 256;
 /// The most entries returned of an address's history.
 const SIGNATURES_FOR_ADDRESS_MAX: usize = 1_000;
 
-/// The options of `getSignatureStatuses`. The published client types have only the first.
-#[derive(Default, serde::Deserialize)]
-#[serde(rename_all = "camelCase", expecting = "struct RpcSignatureStatusConfig")]
-struct StatusConfig {
-    #[serde(default)]
-    search_transaction_history: bool,
-    #[serde(flatten)]
-    commitment: Option<CommitmentConfig>,
-    min_context_slot: Option<u64>,
-}
-
 /// `getSignatureStatuses`
 pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 2)?;
     let texts: Vec<String> = params.take(0)?;
-    let config: StatusConfig = params.config(1)?;
+    let config: RpcSignatureStatusConfig = params.config(1)?;
     if texts.len() > SIGNATURE_STATUSES_MAX {
         return Err(RpcError::too_many(SIGNATURE_STATUSES_MAX));
     }
@@ -90,8 +79,6 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text
 pub(super) fn get_transaction(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 2)?;
     let signature = parse_signature(&params.take::<String>(0)?)?;
-    // The published client types predate this option.
-    let min_context_slot = params.field(1, "minContextSlot")?;
     let wrapper = params.take::<Option<RpcEncodingConfigWrapper<RpcTransactionConfig>>>(1)?;
     let config = wrapper.map(|wrapper| wrapper.convert_to_current()).unwrap_or_default();
     let shape = Shape {
@@ -102,14 +89,14 @@ pub(super) fn get_transaction(chain: &dyn Chain, mut params: Params, text: &mut 
     }
     .check(chain)?;
     let commitment = chain.served(at_least_confirmed(config.commitment)?);
-    bank_at(chain, commitment, min_context_slot)?;
+    bank_at(chain, commitment, config.min_context_slot)?;
     let history = chain.history();
     let Some(found) = history.transaction(&signature, commitment)? else {
         return text.raw("null");
     };
     text.json(&EncodedConfirmedTransactionWithStatusMeta {
         slot: found.slot.get(),
-        transaction: encode_transaction(chain, &found.record, &shape)?,
+        transaction: encode_transaction(&found.record, &shape)?,
         block_time: history.block_time(found.slot)?,
         transaction_index: if chain.node().follows_3_1() {
             None

@@ -1,13 +1,13 @@
 //! Methods about votes: everybody's, the node's own, and the forks that they decide between.
 
-use super::to_json;
+use super::{to_json, with_context};
 use crate::{
     chain::{Chain, VoteAccountFacts},
     commitment::Commitment,
     error::RpcError,
-    params::{Params, parse_address},
+    params::{Params, bank_at, parse_address},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use solana_rpc_client_types::{
     config::RpcGetVoteAccountsConfig,
     response::{RpcVoteAccountInfo, RpcVoteAccountStatus},
@@ -18,6 +18,44 @@ use sundog_types::Slot;
 pub(crate) const DELINQUENT_SLOT_DISTANCE: u64 = 128;
 /// The most epochs of credits returned for a vote account.
 const EPOCH_CREDITS_MAX: usize = 5;
+
+#[derive(Default, serde::Deserialize)]
+#[serde(rename_all = "camelCase", expecting = "struct RpcVatActiveSetRankMapConfig")]
+struct RankMapConfig {
+    identity: Option<String>,
+    min_context_slot: Option<u64>,
+}
+
+/// `getVatActiveSetRankMap`: the validators of a slot's epoch, by their position in Alpenglow's certificates.
+pub(super) fn get_rank_map(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+    params.arity(1, 2)?;
+    let slot = Slot::new(params.take(0)?);
+    let config: RankMapConfig = params.config(1)?;
+    let only = config.identity.as_deref().map(parse_address).transpose()?;
+    let bank = bank_at(chain, Commitment::Finalized, config.min_context_slot)?;
+
+    // Stakes follow the ledger's epochs, which differ from the clock's after time travel.
+    let leaders = chain.leaders();
+    let ranks = bank.ranks(leaders.epoch(chain.timeline().ledger_slot_from(slot)));
+    let Some(ranks) = ranks.filter(|ranks| ranks.total() > 0) else {
+        return with_context(chain, bank.slot().get(), Value::Null);
+    };
+
+    let mut validators = Vec::new();
+    for (rank, member) in ranks.members().iter().enumerate() {
+        if only.is_none_or(|identity| identity == member.node) {
+            validators.push(json!({
+                "rank": rank,
+                "votePubkey": member.vote_account.to_string(),
+                "nodePubkey": member.node.to_string(),
+                "blsPubkeyCompressed": bs58::encode(member.key.bytes()).into_string(),
+                "stake": member.stake,
+            }));
+        }
+    }
+    let map = json!({"epoch": leaders.epoch(slot).get(), "totalStake": ranks.total(), "validators": validators});
+    with_context(chain, bank.slot().get(), map)
+}
 
 /// `getVoteAccounts`
 pub(super) fn get_vote_accounts(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {

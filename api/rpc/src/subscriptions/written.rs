@@ -4,6 +4,7 @@ use super::blocks::BlockFilter;
 use crate::{
     budget::Purse,
     chain::{BankView, Chain},
+    encoding::accounts::absent_account,
     error::{Expired, RpcError},
     methods::View,
     text::{Text, Writer},
@@ -66,7 +67,7 @@ impl<'a> Written<'a> {
         if let Some(text) = self.accounts.get(&key) {
             return Some(text.clone());
         }
-        let account = bank.account(address).ok()?.unwrap_or_default();
+        let account = bank.account(address).ok()?.unwrap_or_else(absent_account);
         let text = self.write(|text| {
             view.write(text, bank, (address, &account)).or_else(|_| {
                 text.rewind(0);

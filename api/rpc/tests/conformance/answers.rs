@@ -823,6 +823,25 @@ fn what_is_no_transaction_is_not_sent() {
 }
 
 #[test]
+fn a_simulation_shows_inner_instructions_in_the_encoding_that_is_asked_for() {
+    let params = |encoding: Value| {
+        let config = json!({
+            "encoding": "base64", "replaceRecentBlockhash": true, "innerInstructions": true, "innerInstructionsEncoding": encoding,
+        });
+        json!([base64(&transfer(hash(9))), config])
+    };
+    for (encoding, field) in [
+        (Value::Null, "programId"),
+        (json!("jsonParsed"), "programId"),
+        (json!("json"), "programIdIndex"),
+    ] {
+        let result = Fake::default().result("simulateTransaction", params(encoding));
+        let instruction = &result["value"]["innerInstructions"][0]["instructions"][0];
+        assert!(instruction.get(field).is_some(), "{instruction}");
+    }
+}
+
+#[test]
 fn a_simulation_can_replace_the_blockhash_and_show_accounts() {
     let config = json!({
         "encoding": "base64", "replaceRecentBlockhash": true, "innerInstructions": true,

@@ -1,4 +1,4 @@
-//! `jsonParsed`: the account labels in which Agave 4.4 differs from the parser that we link.
+//! `jsonParsed`: the account labels that Agave 4.4 changed.
 
 use crate::fake::{Fake, hash, key, payer};
 use serde_json::{Value, json};
@@ -24,8 +24,8 @@ fn accounts(count: u8) -> Vec<Pubkey> {
     (0..count).map(|number| key(60 + number)).collect()
 }
 
-/// The `info` of an instruction on a node of this version, which must be the same at the top level and when invoked.
-fn info(version: &str, program: Pubkey, data: &[u8], accounts: &[Pubkey]) -> Value {
+/// The `info` of an instruction, which must be the same at the top level and when invoked.
+fn info(program: Pubkey, data: &[u8], accounts: &[Pubkey]) -> Value {
     let keys = [&[payer().pubkey(), program], accounts].concat();
     let indexes: Vec<u8> = (2..).take(accounts.len()).collect();
     let call = CompiledInstruction {
@@ -64,7 +64,6 @@ fn info(version: &str, program: Pubkey, data: &[u8], accounts: &[Pubkey]) -> Val
         transactions,
     };
     let mut fake = Fake::default();
-    fake.node.version = version.to_owned();
     fake.blocks.insert(block.slot, (Commitment::Finalized, block));
     let response = fake.result("getTransaction", json!([signature, { "encoding": "jsonParsed" }]));
     let top = &response["transaction"]["message"]["instructions"][0];
@@ -87,9 +86,9 @@ fn labels(info: &Value, accounts: &[Pubkey]) -> String {
     labels.join(" ")
 }
 
-fn stake_labels(version: &str, instruction: &Stake, accounts: &[Pubkey]) -> String {
+fn stake_labels(instruction: &Stake, accounts: &[Pubkey]) -> String {
     let data = bincode::serialize(instruction).expect("it serializes");
-    labels(&info(version, stake::ID, &data, accounts), accounts)
+    labels(&info(stake::ID, &data, accounts), accounts)
 }
 
 #[test]
@@ -132,24 +131,17 @@ fn stake_instructions_without_sysvars_name_their_authorities() {
     ];
     for (instruction, expected) in cases {
         let count = u8::try_from(expected.split(' ').count()).expect("a few");
-        assert_eq!(stake_labels("4.4.0", &instruction, &accounts(count)), expected);
+        assert_eq!(stake_labels(&instruction, &accounts(count)), expected);
     }
 }
 
 #[test]
-fn stake_instructions_with_sysvars_too_few_accounts_or_the_old_rules_are_shown_as_before() {
+fn stake_instructions_with_sysvars_or_too_few_accounts_are_shown_as_before() {
     let authorize = Stake::Authorize(key(1), Staker);
     let legacy = [key(60), sysvar::clock::ID, key(61)];
-    assert_eq!(
-        stake_labels("4.4.0", &authorize, &legacy),
-        "stakeAccount clockSysvar authority"
-    );
-    assert_eq!(
-        stake_labels("3.1.12", &authorize, &accounts(3)),
-        "stakeAccount clockSysvar authority"
-    );
+    assert_eq!(stake_labels(&authorize, &legacy), "stakeAccount clockSysvar authority");
     for too_few in [&legacy[..2], &legacy[..1], &[]] {
-        assert_eq!(stake_labels("4.4.0", &authorize, too_few), "");
+        assert_eq!(stake_labels(&authorize, too_few), "");
     }
 }
 
@@ -157,7 +149,7 @@ fn stake_instructions_with_sysvars_too_few_accounts_or_the_old_rules_are_shown_a
 fn confidential_labels<Data>(tag: u8, offsets: &[u8], count: u8) -> String {
     let data = [&[27, tag], &vec![0; size_of::<Data>() - offsets.len()][..], offsets].concat();
     labels(
-        &info("4.4.0", spl_token_2022_interface::ID, &data, &accounts(count)),
+        &info(spl_token_2022_interface::ID, &data, &accounts(count)),
         &accounts(count),
     )
 }

@@ -307,7 +307,8 @@ fn an_account_is_told_when_it_changed_and_when_it_is_gone() {
     );
     assert!(world.moved().is_empty());
     world.bank(Commitment::Confirmed, 165, |bank| drop(bank.accounts.remove(&key(2))));
-    assert_eq!(world.moved()[0]["lamports"], json!(0));
+    let closed = world.moved().remove(0);
+    assert_eq!([&closed["lamports"], &closed["rentEpoch"]], [0, 0]);
 }
 
 #[test]

@@ -161,13 +161,13 @@ impl DeshredStream {
         Ok(updates)
     }
 
-    /// The transaction's own bank does not exist yet, so the newest one resolves its lookups. If that lacks a table, the
-    /// transaction is sent without its loaded addresses.
+    /// The transaction's own bank does not exist yet, so the root resolves its lookups, as in Agave. If that lacks a
+    /// table, the transaction is sent without its loaded addresses.
     fn loaded_addresses(&self, transaction: &VersionedTransaction) -> Result<LoadedAddresses, Status> {
         match transaction.message.address_table_lookups() {
             None | Some([]) => Ok(LoadedAddresses::default()),
             Some(lookups) => {
-                let bank = self.reader.source.newest_bank(Commitment::Processed);
+                let bank = self.reader.source.newest_bank(Commitment::Finalized);
                 let loaded = bank.load_addresses(lookups).map_err(|_| self.reader.lagged())?;
                 Ok(loaded.unwrap_or_default())
             }

@@ -154,7 +154,12 @@ impl Content {
             lamports: account.lamports(),
             owner: bytes(account.owner()),
             executable: account.executable(),
-            rent_epoch: account.rent_epoch(),
+            // Agave resets this when an account is closed.
+            rent_epoch: if account.lamports() == 0 {
+                0
+            } else {
+                account.rent_epoch()
+            },
             data,
             // An account is sent once for a bank, and later banks have higher ids.
             write_version: self.bank_id,

@@ -32,7 +32,7 @@ impl Draft<'_> {
         let empty = || Account {
             data: header,
             owner: LOADER,
-            ..Account::default()
+            ..crate::new_account()
         };
         let mut data = self.get(&address).filter(is_program_data).unwrap_or_else(empty);
 

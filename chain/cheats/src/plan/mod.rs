@@ -166,6 +166,7 @@ impl Draft<'_> {
                 program,
                 change,
             } => self.set_token_account(owner, mint, program, change),
+            Cheat::SetMint { mint, program, change } => self.set_mint(*mint, *program, change),
             Cheat::TimeTravel(destination) => self.travel(*destination),
             Cheat::PauseClock => self.pause(true),
             Cheat::ResumeClock => self.pause(false),
@@ -246,7 +247,7 @@ impl Draft<'_> {
     }
 
     fn set_account(&mut self, address: Pubkey, change: &AccountChange) -> Result<(), Refusal> {
-        let before = self.get(&address).unwrap_or_default();
+        let before = self.get(&address).unwrap_or_else(crate::new_account);
         let account = Account {
             lamports: change.lamports.unwrap_or(before.lamports),
             data: change.data.clone().unwrap_or(before.data),

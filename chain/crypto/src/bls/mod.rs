@@ -8,15 +8,12 @@ pub use cache::BlsCache;
 
 use sha2::{Digest as _, Sha256};
 use solana_bls_signatures::{
-    self as bls, PreparedHashedMessage, PubkeyProjective, SignatureAffineUnchecked, SignatureProjective,
+    self as bls, PreparedHashedMessage, PubkeyProjective, Scalar, SignatureAffineUnchecked, SignatureProjective,
     VerifySignature as _,
     pubkey::{PopVerified, PubkeyAffine},
     signature::SignatureAffine,
 };
-use std::{
-    fmt,
-    ops::{Add, Mul},
-};
+use std::fmt;
 
 /// The seed from which Agave derives a voter's BLS key.
 const SEED: &[u8] = b"alpenglow";
@@ -237,15 +234,15 @@ fn batch_holds(message: &PreparedHashedMessage, signed: &[(&Key, &Signature)], p
     }
     let digest = |place: u64| transcript.clone().chain_update(place.to_le_bytes()).finalize();
     let weights: Vec<_> = (0..signed.len() as u64).map(|place| weight(&digest(place))).collect();
-    let signature = SignatureProjective::aggregate_with_scalars(points.iter(), weights.iter());
-    let key = PubkeyProjective::aggregate_with_scalars(signed.iter().map(|(key, _)| &key.point), weights.iter());
+    let signature = SignatureProjective::aggregate_with_weights(points.iter(), weights.iter());
+    let key = PubkeyProjective::aggregate_with_weights(signed.iter().map(|(key, _)| &key.point), weights.iter());
     key.and_then(|key| key.verify_signature_prepared(&signature?, message))
         .is_ok()
 }
 
 /// A scalar with 127 bits of a digest.
-fn weight<S: From<u64> + Add<Output = S> + Mul<Output = S>>(digest: &[u8]) -> S {
-    S::from(first_word(digest)) * S::from(1 << 63) + S::from(first_word(&digest[8..]))
+fn weight(digest: &[u8]) -> Scalar {
+    Scalar::from(first_word(digest)) * Scalar::from(1 << 63) + Scalar::from(first_word(&digest[8..]))
 }
 
 fn checksum(key: &Key, message: &[u8]) -> u64 {

@@ -581,7 +581,7 @@ proptest! {
 fn an_upload_stores_its_buffer_whole_once_in_each_window_and_every_kept_block_reads_back() {
     const CHUNK: usize = 100;
     let fixture = Fixture::new();
-    let mut buffer = Account::new(1, 60_000, &address(1));
+    let mut buffer = Account::new_with_data(1, vec![0; 60_000], &address(1));
     let mut blocks = Vec::new();
     for slot in 1..=600 {
         let before = vec![Some(buffer.clone().into())];

@@ -50,10 +50,7 @@ pub struct Failure {
 /// A tip account for a genesis. It is rent-exempt, so that it can receive the smallest tip.
 #[must_use]
 pub fn tip_account() -> Account {
-    Account {
-        rent_epoch: u64::MAX,
-        ..Account::new(minimum_lamports(0), 0, &TIP_PAYMENT_PROGRAM)
-    }
+    Account::empty(minimum_lamports(0), &TIP_PAYMENT_PROGRAM)
 }
 
 /// The lamports that a transaction added to the tip accounts, directly or by CPI.

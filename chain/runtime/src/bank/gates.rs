@@ -1,6 +1,8 @@
 //! Feature gates that become active later than genesis (protocol/banks.md#feature-gates).
 
-use super::{parameters::folded, state::BankState, sysvars::Sysvar as _, upgrades};
+use super::{
+    epoch_rewards::reward_points::inflation_years, parameters::folded, state::BankState, sysvars::Sysvar as _, upgrades,
+};
 use crate::{
     rules::{self, Active, Rules, SlotTime, Support, gates},
     svm::Features,
@@ -21,7 +23,8 @@ use sundog_types::{
 /// The length of an activation slot in a gate's account: a tag and the slot.
 const ACTIVATION_BYTES: usize = 9;
 /// Like the gates of shreds, these count the ledger's epochs from their activation.
-const COUNTING_EPOCHS: [Pubkey; 5] = [
+const COUNTING_EPOCHS: [Pubkey; 6] = [
+    gates::double_disinflation_rate::ID,
     gates::reduce_stake_warmup_cooldown::ID,
     gates::pico_inflation::ID,
     gates::full_inflation::devnet_and_testnet::ID,
@@ -41,6 +44,7 @@ const fn feature_of(gate: Gate, rules: Rules) -> Pubkey {
         Gate::ChainedConflicts => gates::chained_merkle_conflict_duplicate_proofs::ID,
         Gate::NoFanoutExperiments => gates::disable_turbine_fanout_experiments::ID,
         Gate::ExtendedFanoutExperiments => gates::enable_turbine_extended_fanout_experiments::ID,
+        Gate::FixedProofSize => gates::enforce_correct_proof_size::ID,
     }
 }
 
@@ -186,6 +190,9 @@ fn change_parameters(state: &mut BankState, new: &[Pubkey]) {
     if let Some(inflation) = state.features.inflation_of(new) {
         Arc::make_mut(&mut state.parameters).inflation = inflation;
     }
+    if new.contains(&gates::double_disinflation_rate::ID) {
+        double_disinflation(state);
+    }
     if new.contains(&gates::deprecate_rent_exemption_threshold::ID) {
         set_rent(state, folded(&state.parameters.rent));
     }
@@ -196,6 +203,15 @@ fn change_parameters(state: &mut BankState, new: &[Pubkey]) {
             set_rent(state, rent);
         }
     }
+}
+
+/// Makes inflation fall twice as fast from its present rate (SIMD-0550).
+pub(super) fn double_disinflation(state: &mut BankState) {
+    let years = inflation_years(state);
+    let inflation = &mut Arc::make_mut(&mut state.parameters).inflation;
+    let present = inflation.rate(years).total;
+    inflation.taper = gates::double_disinflation_rate::TAPER;
+    inflation.initial = present / (1.0 - inflation.taper).powf(years);
 }
 
 /// The rent once a gate is active, if that gate sets it.

@@ -226,6 +226,7 @@ pub(super) fn environment(bank: &Bank, options: ExecuteOptions) -> Environment<'
         settings: bank.state.parameters.settings,
         lists_accounts: options.after,
         records: options.records,
+        is_replay: bank.is_replay && !bank.is_frozen(),
     }
 }
 

@@ -11,7 +11,7 @@ use super::{
     cost_tracker::CostTracker,
     epoch_rewards::EpochRewardStatus,
     fees::Fees,
-    gates::{activate_gates, add_native_programs},
+    gates::{activate_gates, add_native_programs, double_disinflation},
     parameters::{Parameters, Position, folded},
     prepared::Prepared,
     recent_blocks::RecentBlocks,
@@ -100,6 +100,9 @@ impl Bank {
             state.store(*key, AccountSharedData::from(account.clone()));
         }
         add_native_programs(state);
+        if state.features.has(&gates::double_disinflation_rate::ID) {
+            double_disinflation(state);
+        }
         bank.cheats = CheatState::load(state);
         admission::fix_first_stakes(state);
 
@@ -144,6 +147,7 @@ impl Bank {
             rooted: AtomicBool::new(false),
             recent,
             generation: 0,
+            is_replay: false,
             svm,
             lattice: Lattice::default(),
             sysvar_elements: Elements::default(),
@@ -238,6 +242,7 @@ impl Bank {
 
     /// Tells a new bank that it executes another leader's block.
     pub const fn begin_replay(&mut self) {
+        self.is_replay = true;
         self.recent.set_replaying(self.hash.is_none());
     }
 

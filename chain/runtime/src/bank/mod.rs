@@ -27,6 +27,7 @@ mod deferral;
 mod destake;
 mod epoch_rewards;
 mod execute;
+pub mod failure_notes;
 mod fees;
 mod fields;
 mod footprint;
@@ -50,6 +51,7 @@ mod state;
 mod svm_queue;
 mod sysvars;
 mod time_source;
+mod unimplemented;
 mod upgrades;
 mod warp;
 
@@ -86,6 +88,8 @@ pub struct Bank {
     recent: recent_blocks::RecentBlocks,
     /// Counts commits, so that a batch cannot be committed if the bank has changed since it was executed.
     generation: u64,
+    /// See [`Self::begin_replay`].
+    is_replay: bool,
     svm: Svm,
     lattice: Lattice,
     sysvar_elements: Elements,

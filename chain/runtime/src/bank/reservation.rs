@@ -5,6 +5,7 @@ use super::{
     cost_tracker::{CostTracker, Shortfall},
     footprint::Footprint,
 };
+use crate::rules::SlotLimits;
 use crate::svm::{Cost, FastTransfer, TransactionView, cost};
 use crate::transaction;
 use solana_account::ReadableAccount as _;
@@ -55,7 +56,7 @@ impl Bank {
     /// For each transaction, whether the block surely has room for it, and for those before it that fit.
     #[must_use]
     pub fn fits(&self, transactions: &[VersionedTransaction]) -> Vec<bool> {
-        let limits = &self.state.limits;
+        let limits = &self.leader_limits();
         let fill = |mut tracker: CostTracker| {
             let mut fits = Vec::with_capacity(transactions.len());
             for transaction in transactions {
@@ -78,17 +79,25 @@ impl Bank {
     #[must_use]
     pub fn shortfalls(&self, transactions: &[&VersionedTransaction]) -> Vec<Option<Shortfall>> {
         let mut tracker = self.cost_tracker.clone();
+        let limits = self.leader_limits();
         let shortfall = |transaction: &&VersionedTransaction| {
             let reservation = self.reservation(transaction)?;
-            tracker.shortfall(reservation.cost.units(), &self.state.limits, reservation.written())
+            tracker.shortfall(reservation.cost.units(), &limits, reservation.written())
         };
         transactions.iter().map(shortfall).collect()
     }
 
     /// The most compute units that may write one account in a block.
     #[must_use]
-    pub const fn account_units_max(&self) -> u64 {
-        self.state.limits.account
+    pub fn account_units_max(&self) -> u64 {
+        self.leader_limits().account
+    }
+
+    fn leader_limits(&self) -> SlotLimits {
+        let state = &self.state;
+        state
+            .slot_times
+            .leader_limits(state.position.slot, &state.features.active)
     }
 
     /// Whether a transaction counts against the limit of this account.

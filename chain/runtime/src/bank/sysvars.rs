@@ -159,14 +159,16 @@ pub(super) fn write_fixed_sysvars(state: &mut BankState) {
 
 /// A sysvar account with new data. Its balance never falls, and is enough for rent exemption.
 fn account_with(state: &BankState, key: &Pubkey, data: Vec<u8>) -> Account {
-    let before = state.account(key).unwrap_or_default();
-    let lamports = state.rent_minimum(data.len()).max(before.lamports()).max(1);
+    let (balance, rent_epoch) = state
+        .account(key)
+        .map_or((1, 0), |before| (before.lamports(), before.rent_epoch()));
+    let lamports = state.rent_minimum(data.len()).max(balance).max(1);
     Account {
         lamports,
         data,
         owner: sysvar::ID,
         executable: false,
-        rent_epoch: before.rent_epoch(),
+        rent_epoch,
     }
 }
 

@@ -7,7 +7,7 @@
 
 use super::rent::{genesis_rent, rent};
 use super::{BlsKey, ClusterType, FeeRateGovernor, GenesisConfig, GenesisError, GenesisRules, Inflation, PohConfig};
-use crate::rules::{Rules, Support};
+use crate::rules::{Rules, Support, UnimplementedGate};
 use solana_account::{Account, AccountSharedData};
 use solana_epoch_schedule::EpochSchedule;
 use solana_rent::Rent;
@@ -116,6 +116,9 @@ pub enum BuildError {
     /// A gate, by name, that Sundog cannot follow.
     #[error("the feature gate {0} is not supported; leave it inactive (`sundog features` lists what is supported)")]
     Unsupported(&'static str),
+    /// An active gate that the chain's rules do not know.
+    #[error("the feature gate {0} is not supported; leave its account out")]
+    Unimplemented(UnimplementedGate),
     /// An account that was brought along would mark the chain as having other rules.
     #[error(
         "the account {} would change the chain's rules; leave it out, and use --rules",
@@ -224,6 +227,9 @@ impl LocalnetGenesis {
         };
         if let Some(gate) = unsupported.find(|gate| is_there(&gate.id)) {
             return Err(BuildError::Unsupported(gate.name));
+        }
+        if let Some(gate) = UnimplementedGate::in_genesis(&config).next() {
+            return Err(BuildError::Unimplemented(gate));
         }
         Ok(config)
     }

@@ -19,7 +19,7 @@ pub use config::{GenesisConfig, GenesisError, Inflation, MAX_FIRST_SLOT, MAX_GEN
 pub use features::{FEATURE_GATES, FeatureGate};
 pub use programs::{code_address, deployed_in_slot_zero, is_active_gate, program_accounts};
 pub(crate) use release::BlsKey;
-pub use release::{GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, MAINNET_RENT_GATE, bls_key};
+pub use release::{GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, bls_key};
 pub use rent::minimum_lamports;
 pub use settings::ChainSettings;
 pub(crate) use settings::{BlockhashLifetime, ClockDrift};

@@ -11,21 +11,12 @@ const CODE: [u8; 4] = [3, 0, 0, 0];
 /// Where that slot is.
 const DEPLOYED: std::ops::Range<usize> = 4..12;
 
-/// Where the data of a deployed program names who may replace it: after the kind of account, the slot of its deployment,
-/// and a byte that says that there is a name.
-const AUTHORITY: std::ops::Range<usize> = 13..45;
-
 /// The two accounts of a program: the one at its address, and the one with its code. Without an authority nobody can
 /// replace it.
-///
-/// # Panics
-/// Never: the accounts are long enough for the name of the authority.
 #[must_use]
 pub fn program_accounts(address: Pubkey, elf: &[u8], authority: Option<Pubkey>) -> [(Pubkey, Account); 2] {
-    let mut accounts = bpf_loader_upgradeable_program_accounts(&address, elf, &genesis_rent());
     // An authority of zeros stands for none, as in the genesis that Agave's tools make.
-    accounts[1].1.data[AUTHORITY].copy_from_slice(authority.unwrap_or_default().as_ref());
-    accounts
+    bpf_loader_upgradeable_program_accounts(&address, elf, &authority.unwrap_or_default(), &genesis_rent())
 }
 
 /// Lets a program that was copied from an older chain run on a new one: a program runs only after the slot of its
@@ -56,6 +47,9 @@ pub fn is_active_gate(account: &Account) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Where a program's data account has its upgrade authority.
+    const AUTHORITY: std::ops::Range<usize> = 13..45;
     use crate::genesis::minimum_lamports;
 
     #[test]

@@ -1,16 +1,14 @@
 //! The rules of a new chain, and what only the 4.4 rules need in a genesis.
 
-use crate::rules::{Rules, gates};
+use crate::rules::Rules;
 use solana_signer::Signer;
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_types::Pubkey;
 
 /// Mainnet's rent, as listed at <https://solana.com/upgrades/reduced-rent>. A genesis has 6,960 by default.
 pub const MAINNET_LAMPORTS_PER_BYTE: u64 = 2_575;
-/// The month of that listing. It is newer than the table of feature gates.
+/// The month of that listing.
 pub const MAINNET_RENT_DATE: &str = "2026-12";
-/// The feature gate that set this rent. Its activation slot is unknown.
-pub const MAINNET_RENT_GATE: Pubkey = gates::set_lamports_per_byte_to_2575::ID;
 
 /// A compressed BLS12-381 public key.
 pub(crate) type BlsKey = [u8; 48];

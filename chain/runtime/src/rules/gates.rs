@@ -1,7 +1,6 @@
 //! The addresses of the gates that the bank reads.
 //!
-//! Most come from the SVM's own table. The modules below are gates that only Agave 3.1 has, or that Agave 4.4 moved to
-//! a new address after that table was published.
+//! Most come from the SVM's own table. The modules below are gates that only Agave 3.1 has.
 
 pub(crate) use agave_feature_set::*;
 
@@ -17,11 +16,8 @@ gates! {
     alpenglow_3_1 = "mustRekeyVm2QHYB3JPefBiU4BY3Z6JkW2k3Scw5GWP",
     create_slashing_program = "sProgVaNWkYdP2eTRAy1CPrgb3b9p8yXCASrPEqo6VJ",
     discard_unexpected_data_complete_shreds_3_1 = "shredXP8xLjJWp1AWh3gAFsFn4GSH1vohhCMDHw5koU",
+    enable_turbine_extended_fanout_experiments = "turbRpTzBzDU6PJmWvRTbcJXXGxUs19CvQamUrRD9bN",
     stake_minimum_delegation_for_rewards = "G6ANXD6ptCSyNd9znZm7j4dEczAJCfx7Cy43oBx3rKHJ",
-    set_lamports_per_byte_to_2575 = "rntCigrTppP5JdZz7K8TyN9sMzLdAcXp8SejYpVpX6D",
-    set_lamports_per_byte_to_1322 = "rntD7invRBswCAdKtRsh1G4psKjrPdS3BKqtnA78C7N",
-    set_lamports_per_byte_to_696 = "rntTjNZ9boq8owDxjGVFHPfWNQPDaKiM5JcjxmDGg47",
-    set_lamports_per_byte_to_6960 = "rnt8ZQpz2HYhX3DkYBDGjJS1a36mYq69oXka7JrhEdi",
 }
 
 /// The gates that change the rent, with their lamports per byte. Of those that activate together, the last one wins.
@@ -33,16 +29,3 @@ pub(crate) const RENT: [(sundog_types::Pubkey, u64); 6] = [
     (set_lamports_per_byte_to_696::ID, 696),
     (set_lamports_per_byte_to_6960::ID, 6_960),
 ];
-
-#[cfg(test)]
-mod tests {
-    use crate::rules::Rules;
-
-    #[test]
-    fn the_rent_gates_have_the_addresses_of_agave_4_4() {
-        for (id, lamports) in super::RENT {
-            let name = Rules::V4_4.gate(&id).map(|gate| gate.name);
-            assert_eq!(name, Some(format!("set_lamports_per_byte_to_{lamports}").as_str()));
-        }
-    }
-}

@@ -4,10 +4,12 @@
 pub(crate) mod gates;
 mod slot_time;
 mod table;
+mod unimplemented;
 
 pub(crate) use slot_time::{SlotLimits, SlotTimes};
 pub use slot_time::{SlotTime, limit_gates, possible_account_limits, slot_time_gates};
-pub use table::{KnownGate, MAINNET_DATE, Support};
+pub use table::{KnownGate, MAINNET_DATE, Support, TABLE_TITLE};
+pub use unimplemented::{UnimplementedGate, newer_gates};
 
 use crate::genesis::GenesisConfig;
 use serde::{Deserialize, Serialize};

@@ -195,6 +195,18 @@ impl SlotTimes {
             .1
     }
 
+    /// The limits to which a leader fills a block. A genesis can have a gate's slot time an epoch before the gate
+    /// applies. Its limits are then only enforced later, as in Agave, but our leaders keep to them from the start.
+    pub(crate) fn leader_limits(&self, slot: u64, active: &Active) -> SlotLimits {
+        let present = self.at(slot).duration;
+        let (_, last) = self
+            .0
+            .iter()
+            .rfind(|(_, time)| time.duration == present)
+            .expect("`at` found one");
+        last.limits(active)
+    }
+
     /// How many of the slots from `start` up to `end` have each slot time.
     fn spans(&self, start: u64, end: u64) -> impl Iterator<Item = (u64, SlotTime)> {
         let ends = self.0.iter().skip(1).map(|(from, _)| *from).chain([u64::MAX]);
@@ -237,6 +249,17 @@ mod tests {
 
     fn milliseconds(times: &SlotTimes) -> [u128; 5] {
         [99, 100, 299, 300, 1_000].map(|slot| times.at(slot).duration.as_millis())
+    }
+
+    #[test]
+    fn leaders_keep_to_a_gates_limits_as_soon_as_slots_have_its_length() {
+        let limits = |times: &SlotTimes| [1, 100].map(|slot| times.leader_limits(slot, &Active::new()).block);
+        assert_eq!(limits(&chain(200, &[(350, 0), (200, 0)])), [30_000_000; 2]);
+        assert_eq!(limits(&chain(400, &[(200, 0)])), [60_000_000, 30_000_000]);
+        assert_eq!(limits(&chain(200, &[])), [60_000_000; 2]);
+
+        // Replay must still accept the larger blocks of Agave's leaders, and of stored chains.
+        assert_eq!(chain(200, &[(200, 0)]).at(1).limits(&Active::new()).block, 60_000_000);
     }
 
     #[test]

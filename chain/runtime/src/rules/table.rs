@@ -5,9 +5,13 @@ use crate::genesis::FEATURE_GATES;
 use std::sync::LazyLock;
 use sundog_types::Pubkey;
 
+const TABLE: &str = include_str!("gates.txt");
+/// How the table's first line begins. The date follows.
+pub const TABLE_TITLE: &str = "# Mainnet's feature gates as of ";
 /// The day on which mainnet's feature set was read.
-pub const MAINNET_DATE: &str = "2026-10-15";
-const TABLE: &str = include_str!("gates-2026-10-15.txt");
+pub const MAINNET_DATE: &str = TABLE.split_at(TABLE_TITLE.len()).1.split_at("YYYY-MM-DD".len()).0;
+/// The slot in which mainnet activated Alpenglow. Many programs and stored chains are older than the gates since then.
+const RECENT_SLOT: u64 = 459_648_000;
 
 /// What Sundog does with a gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
@@ -33,12 +37,23 @@ pub struct KnownGate {
     pub support: Support,
     /// Whether a new genesis activates it unless told otherwise.
     pub is_default: bool,
+    /// What it changes. The table says that only of unsupported gates.
+    pub effect: Option<&'static str>,
 }
 
-pub(super) static GATES_4_4: LazyLock<Vec<KnownGate>> = LazyLock::new(|| {
-    let rows = TABLE.lines().filter(|line| !line.starts_with('#'));
-    rows.map(|row| parse(row).expect("a test reads every row")).collect()
-});
+impl KnownGate {
+    /// Whether a new chain has it, although a chain of an earlier Sundog release may not.
+    #[must_use]
+    pub fn is_recent_default(&self) -> bool {
+        self.is_default && self.mainnet_slot >= Some(RECENT_SLOT)
+    }
+}
+
+pub(super) static GATES_4_4: LazyLock<Vec<KnownGate>> = LazyLock::new(|| read_rows(|support| support != NEWER));
+
+/// The gates of later Agave releases. They belong to no rules, so adding one never changes how a stored chain replays.
+pub(super) static NEWER_GATES: LazyLock<Vec<KnownGate>> = LazyLock::new(|| read_rows(|support| support == NEWER));
+const NEWER: &str = "newer";
 
 pub(super) static GATES_3_1: LazyLock<Vec<KnownGate>> = LazyLock::new(|| {
     let known = |id: Pubkey, name, support| KnownGate {
@@ -50,6 +65,7 @@ pub(super) static GATES_3_1: LazyLock<Vec<KnownGate>> = LazyLock::new(|| {
             .and_then(|gate| gate.mainnet_slot),
         support,
         is_default: support == Support::Gated,
+        effect: None,
     };
     let gated = FEATURE_GATES
         .iter()
@@ -59,27 +75,41 @@ pub(super) static GATES_3_1: LazyLock<Vec<KnownGate>> = LazyLock::new(|| {
         .collect()
 });
 
+/// The rows whose support column is wanted.
+fn read_rows(is_wanted: fn(&str) -> bool) -> Vec<KnownGate> {
+    let mut gates = Vec::new();
+    for row in TABLE.lines().filter(|line| !line.starts_with('#')) {
+        if row.split_whitespace().nth(2).is_some_and(is_wanted) {
+            gates.push(parse(row).expect("a test reads every row"));
+        }
+    }
+    gates
+}
+
 fn parse(row: &'static str) -> Option<KnownGate> {
-    let [id, slot, support, name] = row.split_whitespace().collect::<Vec<_>>()[..] else {
+    let [id, slot, support, name, ..] = row.split_whitespace().collect::<Vec<_>>()[..] else {
         return None;
     };
+    let (_, effect) = row.split_once(name)?;
     let id = id.parse().ok()?;
     let mainnet_slot = if slot == "-" { None } else { Some(slot.parse().ok()?) };
     let support = match support {
         "gated" => Support::Gated,
         "permanent" => Support::Permanent,
-        "unsupported" => Support::Unsupported,
+        "unsupported" | NEWER => Support::Unsupported,
         _ => return None,
     };
-    // A slot-time gate would override the slot time that the user chose.
-    let sets_slot_time = super::slot_time_gates().any(|(gate, _)| gate == id);
-    let is_default = mainnet_slot.is_some() && support != Support::Unsupported && !sets_slot_time;
+
+    // The user chooses the consensus protocol and the slot time.
+    let is_choice = id == gates::alpenglow::ID || super::slot_time_gates().any(|(gate, _)| gate == id);
+    let is_default = mainnet_slot.is_some() && support != Support::Unsupported && !is_choice;
     Some(KnownGate {
         id,
         name,
         mainnet_slot,
         support,
         is_default,
+        effect: Some(effect.trim()).filter(|effect| !effect.is_empty()),
     })
 }
 
@@ -104,15 +134,13 @@ mod tests {
     }
 
     #[test]
-    fn the_default_is_mainnet_without_the_slot_time_gates() {
+    fn the_default_is_mainnet_without_alpenglow_and_the_slot_time_gates() {
         let missing = GATES_4_4
             .iter()
             .filter(|gate| gate.is_default != gate.mainnet_slot.is_some());
         let missing: Vec<&str> = missing.map(|gate| gate.name).collect();
-        assert_eq!(
-            missing,
-            [200, 250, 300, 350].map(|ms| format!("reduce_slot_time_to_{ms}ms"))
-        );
+        let shorter = [200, 250, 300, 350].map(|ms| format!("reduce_slot_time_to_{ms}ms"));
+        assert_eq!(missing, [&["alpenglow".to_owned()][..], &shorter].concat());
         assert!(
             GATES_4_4
                 .iter()
@@ -126,14 +154,22 @@ mod tests {
     }
 
     #[test]
-    fn the_svm_knows_every_supported_gate_that_the_bank_does_not_handle_itself() {
-        let is_ours =
-            |id: Pubkey| id == crate::genesis::ALPENGLOW_GATE || gates::RENT.iter().any(|(gate, _)| *gate == id);
-        for gate in GATES_4_4
-            .iter()
-            .filter(|gate| gate.support != Support::Unsupported && !is_ours(gate.id))
-        {
-            assert!(gates::FEATURE_NAMES.contains_key(&gate.id), "{}", gate.name);
+    fn the_svm_knows_exactly_the_gates_of_the_rules() {
+        assert_eq!(gates::FEATURE_NAMES.len(), GATES_4_4.len());
+        assert!(GATES_4_4.iter().all(|gate| gates::FEATURE_NAMES.contains_key(&gate.id)));
+        assert!(NEWER_GATES.iter().all(|gate| Rules::V4_4.gate(&gate.id).is_none()));
+    }
+
+    #[test]
+    fn the_table_has_a_date_and_says_what_each_unsupported_gate_changes() {
+        assert!(TABLE.starts_with(&format!("{TABLE_TITLE}{MAINNET_DATE}\n")));
+        for gate in GATES_4_4.iter().chain(&*NEWER_GATES) {
+            assert_eq!(
+                gate.effect.is_some(),
+                gate.support == Support::Unsupported,
+                "{}",
+                gate.name
+            );
         }
     }
 }

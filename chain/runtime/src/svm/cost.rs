@@ -7,13 +7,10 @@ use solana_svm_transaction::svm_message::SVMStaticMessage as _;
 use solana_system_interface::{
     MAX_PERMITTED_ACCOUNTS_DATA_ALLOCATIONS_PER_TRANSACTION, MAX_PERMITTED_DATA_LENGTH, instruction::SystemInstruction,
 };
-use sundog_types::cost::Cost;
+use sundog_types::cost::{Cost, ED25519_SIGNATURE, SECP256K1_SIGNATURE, SECP256R1_SIGNATURE};
 
-const SECP256K1_SIGNATURE: u64 = 6_690;
-const SECP256R1_SIGNATURE: u64 = 4_800;
-const ED25519_SIGNATURE: u64 = 2_280;
-/// The same with the gate for strict verification.
-const ED25519_SIGNATURE_STRICT: u64 = 2_400;
+/// The cost of an Ed25519 signature without the gate for strict verification.
+const ED25519_SIGNATURE_LAX: u64 = 2_280;
 /// The system program reads no more than this of an instruction.
 const SYSTEM_INSTRUCTION_BYTES_MAX: usize = 1_232;
 
@@ -42,9 +39,9 @@ pub(super) fn after(transaction: &TransactionView<'_>, features: &Features, unit
     cost.signatures += counts.num_secp256k1_signatures * SECP256K1_SIGNATURE
         + counts.num_ed25519_signatures
             * if is_strict {
-                ED25519_SIGNATURE_STRICT
-            } else {
                 ED25519_SIGNATURE
+            } else {
+                ED25519_SIGNATURE_LAX
             }
         + counts.num_secp256r1_signatures * SECP256R1_SIGNATURE;
     cost.allocated_bytes = allocated(transaction, features);

@@ -296,7 +296,10 @@ impl FastPath {
                 None if index == 0 => return None,
                 None => AccountSharedData::default(),
             };
-            account.set_rent_epoch(EXEMPT);
+            // An account from a genesis or a cheatcode may have another rent epoch. A new one is exempt.
+            if account.rent_epoch() != EXEMPT {
+                account = AccountSharedData::empty(account.lamports(), &system_program::ID);
+            }
             accounts.push((*key, account));
         }
         Some((accounts, bytes))

@@ -114,6 +114,9 @@ pub(crate) struct Environment<'a> {
     pub(crate) lists_accounts: bool,
     /// Whether outcomes have logs, balances, inner instructions and return data.
     pub(crate) records: bool,
+    /// Whether the transactions are in another leader's block. With `relax_fee_payer_constraint`, that may hold some that
+    /// cannot pay their fee, which a leader leaves out of its own.
+    pub(crate) is_replay: bool,
 }
 
 impl Svm {

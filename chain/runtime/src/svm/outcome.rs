@@ -6,7 +6,7 @@ use super::{
 };
 use crate::retained;
 use solana_account::{AccountSharedData, ReadableAccount};
-use solana_svm_transaction::svm_message::SVMMessage as _;
+use solana_svm_transaction::svm_message::SVMStaticMessage as _;
 use std::sync::Arc;
 use sundog_types::{
     Pubkey,

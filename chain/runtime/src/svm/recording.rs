@@ -106,6 +106,16 @@ impl Recording {
         changed
     }
 
+    /// The same inputs without some feature gates.
+    #[must_use]
+    pub fn without_gates(&self, gates: &[Pubkey]) -> Self {
+        let mut changed = self.clone();
+        for active in [&mut changed.gates].into_iter().chain(&mut changed.deployment_gates) {
+            active.retain(|gate, _| !gates.contains(gate));
+        }
+        changed
+    }
+
     /// The same inputs with other code for a program. As after an upgrade, its account does not shrink. Returns `None` if
     /// the transaction has no such program.
     #[must_use]
@@ -215,6 +225,7 @@ impl Recording {
             settings: self.settings,
             lists_accounts: false,
             records: true,
+            is_replay: false,
         };
         svm.read_sysvars(&RecordedSysvars(self));
         let outcome = svm.execute(self, &environment, &[tx], &[checked]).remove(0)?;

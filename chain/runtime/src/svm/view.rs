@@ -11,7 +11,7 @@ use solana_svm_transaction::{
     instruction::SVMInstruction,
     message_address_table_lookup::SVMMessageAddressTableLookup,
     svm_message::{SVMMessage, SVMStaticMessage},
-    svm_transaction::SVMTransaction,
+    svm_transaction::SVMStaticTransaction,
 };
 use solana_transaction::versioned::{TransactionVersion, VersionedTransaction};
 use solana_transaction_error::TransactionError;
@@ -178,6 +178,24 @@ impl SVMStaticMessage for TransactionView<'_> {
             .count() as u64
     }
 
+    fn num_readonly_signed_static_accounts(&self) -> u8 {
+        self.message().header().num_readonly_signed_accounts
+    }
+
+    fn num_readonly_unsigned_static_accounts(&self) -> u8 {
+        self.message().header().num_readonly_unsigned_accounts
+    }
+
+    fn is_signer(&self, index: usize) -> bool {
+        index < usize::from(self.message().header().num_required_signatures)
+    }
+
+    fn is_invoked(&self, index: usize) -> bool {
+        self.instructions()
+            .iter()
+            .any(|called| usize::from(called.program_id_index) == index)
+    }
+
     fn recent_blockhash(&self) -> &Hash {
         self.message().recent_blockhash()
     }
@@ -226,19 +244,9 @@ impl SVMMessage for TransactionView<'_> {
     fn is_writable(&self, index: usize) -> bool {
         self.writes(index)
     }
-
-    fn is_signer(&self, index: usize) -> bool {
-        index < usize::from(self.message().header().num_required_signatures)
-    }
-
-    fn is_invoked(&self, index: usize) -> bool {
-        self.instructions()
-            .iter()
-            .any(|called| usize::from(called.program_id_index) == index)
-    }
 }
 
-impl SVMTransaction for TransactionView<'_> {
+impl SVMStaticTransaction for TransactionView<'_> {
     fn signature(&self) -> &Signature {
         &self.transaction.signatures[0]
     }
@@ -256,6 +264,7 @@ mod tests {
     use proptest::{collection::vec, prelude::*, strategy::ValueTree as _, test_runner::TestRunner};
     use solana_message::{Message, MessageHeader, v0, v0::MessageAddressTableLookup, v1};
     use solana_sdk_ids::{ed25519_program, system_program, sysvar};
+    use solana_svm_transaction::svm_transaction::SVMTransaction;
     use solana_transaction::{sanitized::SanitizedTransaction, versioned::sanitized::SanitizedVersionedTransaction};
     use solana_transaction_error::AddressLoaderError;
     use std::collections::BTreeSet;

@@ -37,6 +37,9 @@ pub fn filter(shred: View<'_>, context: &FilterContext) -> Result<(), DropReason
     keep_if(shred.version() == context.shred_version, DropReason::ShredVersion)?;
     keep_if(shred.slot() <= context.max_slot, DropReason::SlotTooFar)?;
     keep_if(shred.index().get() < MAX_SHREDS_PER_SLOT, DropReason::IndexTooHigh)?;
+    if context.gates.has(Gate::FixedProofSize) {
+        keep_if(shred.variant().has_fixed_proof_size(), DropReason::BadProof)?;
+    }
     match shred.kind() {
         Kind::Data => filter_data(shred, context)?,
         Kind::Code => filter_code(shred, context)?,

@@ -19,11 +19,13 @@ pub enum Gate {
     NoFanoutExperiments,
     /// The fanout experiments use the larger values.
     ExtendedFanoutExperiments,
+    /// A Merkle proof has the six entries that an FEC set of 64 shreds needs.
+    FixedProofSize,
 }
 
 impl Gate {
     /// All gates.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::ChaCha8,
         Self::FixedFecSet,
         Self::DataCompleteAtEnd,
@@ -31,6 +33,7 @@ impl Gate {
         Self::ChainedConflicts,
         Self::NoFanoutExperiments,
         Self::ExtendedFanoutExperiments,
+        Self::FixedProofSize,
     ];
 }
 

@@ -379,6 +379,34 @@ mod tests {
     }
 
     #[test]
+    fn a_proof_of_another_size_is_dropped_only_with_its_gate() {
+        const VARIANT_AT: usize = 64;
+        let shreds = set(false);
+        let filtered = |bytes: &[u8], gates| {
+            let view = View::read(bytes).unwrap();
+            let context = FilterContext {
+                root: Slot::ZERO,
+                max_slot: Slot::new(100),
+                shred_version: view.version(),
+                gates,
+            };
+            filter(view, &context)
+        };
+        let none = Gates::at(crate::Epoch::new(1), |_| None);
+
+        for shred in [&shreds[3], &shreds[40]] {
+            let mut shorter = shred.payload().to_vec();
+            shorter[VARIANT_AT] -= 1;
+            assert_eq!(filtered(&shorter, none), Ok(()));
+            assert_eq!(
+                filtered(&shorter, none.with(Gate::FixedProofSize)),
+                Err(DropReason::BadProof)
+            );
+            assert_eq!(filtered(shred.payload(), none.with(Gate::FixedProofSize)), Ok(()));
+        }
+    }
+
+    #[test]
     fn a_reused_root_is_the_root_that_hashing_gives_whichever_byte_differs() {
         for resigned in [false, true] {
             let set = set(resigned);

@@ -142,6 +142,12 @@ impl Variant {
         self.proof as usize
     }
 
+    /// Whether its proof has the size of a set of 32 data and 32 code shreds.
+    #[must_use]
+    pub const fn has_fixed_proof_size(&self) -> bool {
+        self.proof == PROOF_ENTRIES
+    }
+
     /// Whether it ends with the signature of the node that retransmitted it.
     #[must_use]
     pub const fn resigned(&self) -> bool {

@@ -12,6 +12,7 @@ use solana_keypair::Keypair;
 use solana_message::{VersionedMessage, legacy};
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
+use std::ops::RangeInclusive;
 
 /// Instruction data longer than a packet is not decoded.
 pub(crate) const MAX_VOTE_DATA_BYTES: usize = 1_232;
@@ -85,6 +86,38 @@ pub struct VoteOnWire {
 }
 
 impl VoteOnWire {
+    /// The vote of a tower that has voted for each of these slots in a row, and has no root.
+    #[must_use]
+    pub fn consecutive(vote_account: Pubkey, slots: RangeInclusive<u64>, hash: Hash) -> Self {
+        let last = *slots.end();
+        Self {
+            vote_account,
+            slots: slots.map(|slot| (slot, (last - slot) as u32 + 1)).collect(),
+            root: None,
+            hash,
+            block_id: Hash::default(),
+            timestamp: None,
+            switch: false,
+        }
+    }
+
+    /// The instruction with which the authorized `voter` casts it.
+    ///
+    /// # Panics
+    /// If its slots decrease or a count exceeds a byte: towers do not hold such votes.
+    #[must_use]
+    pub fn instruction(&self, voter: Pubkey) -> Instruction {
+        let data = self.tower_sync().encode();
+        Instruction {
+            program_id: solana_sdk_ids::vote::ID,
+            accounts: vec![
+                AccountMeta::new(self.vote_account, false),
+                AccountMeta::new_readonly(voter, true),
+            ],
+            data: data.expect("a tower's votes ascend and its counts fit a byte"),
+        }
+    }
+
     /// The newest slot voted for.
     #[inline]
     #[must_use]
@@ -188,19 +221,7 @@ pub fn tower_sync_transaction(
     identity: &Keypair,
     voter: &Keypair,
 ) -> VersionedTransaction {
-    let accounts = vec![
-        AccountMeta::new(vote.vote_account, false),
-        AccountMeta::new_readonly(voter.pubkey(), true),
-    ];
-    let data = vote
-        .tower_sync()
-        .encode()
-        .expect("a tower's votes ascend and its counts fit a byte");
-    let instruction = Instruction {
-        program_id: solana_sdk_ids::vote::ID,
-        accounts,
-        data,
-    };
+    let instruction = vote.instruction(voter.pubkey());
     let message = legacy::Message::new_with_blockhash(&[instruction], Some(&identity.pubkey()), &blockhash);
     let bytes = message.serialize();
     let mut signatures = vec![identity.sign_message(&bytes)];
@@ -235,7 +256,7 @@ mod tests {
             parse_vote(&transaction).map(|p| (p.vote_account, p.voter)),
             Some((voter.pubkey(), voter.pubkey()))
         );
-        assert!(transaction.verify_with_results().iter().all(|valid| *valid));
+        assert!(transaction.verify_and_hash_message().is_ok());
     }
 
     fn vote(slots: &[u64]) -> VoteOnWire {
@@ -265,7 +286,7 @@ mod tests {
         assert_eq!(read.voted, cast);
         assert_eq!((read.voter, read.last_slot), (voter.pubkey(), 700));
         assert!(is_simple_vote(&transaction));
-        assert!(transaction.verify_with_results().into_iter().all(|valid| valid));
+        assert!(transaction.verify_and_hash_message().is_ok());
     }
 
     #[test]

@@ -40,7 +40,8 @@ impl Floor {
         let (packets, verifier) = (Vec::from_iter((0..BATCH).map(encoded)), Verifier::of_keys());
         let batch_us = mean_us(|| keep(sundog_gulfstream::check_packets(&packets, &verifier)));
 
-        let accounts = [VoteStateV4::size_of(), 0].map(|bytes| AccountSharedData::new(1, bytes, &Pubkey::default()));
+        let accounts = [VoteStateV4::size_of(), 0]
+            .map(|bytes| AccountSharedData::new_with_data(1, vec![0; bytes], &Pubkey::default()));
         let mut lattice = Lattice::default();
         let lattice_us = mean_us(|| {
             for account in &accounts {

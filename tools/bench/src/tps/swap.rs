@@ -5,7 +5,10 @@
 
 use solana_instruction::{AccountMeta, Instruction};
 use solana_sdk_ids::{bpf_loader_upgradeable as loader, system_program, sysvar};
-use sundog_types::Pubkey;
+use sundog_types::{
+    Pubkey,
+    sbpf::{self, EXIT, op, set},
+};
 
 /// The data of a pool: what was paid in and what was paid out, a `u64` each.
 pub(super) const POOL_BYTES: usize = 16;
@@ -60,64 +63,23 @@ pub(super) fn deploy(payer: Pubkey, buffer: Pubkey, program: Pubkey, elf: &[u8])
     ]
 }
 
-fn code() -> Vec<u8> {
-    let word = |opcode: u8, to: u8, from: u8, offset: usize, constant: i32| {
-        [
-            &[opcode, from << 4 | to][..],
-            &(offset as u16).to_le_bytes(),
-            &constant.to_le_bytes(),
-        ]
-        .concat()
-    };
-    let [result, input, amount, paid, base, out, sum] = [0, 1, 2, 3, 4, 5, 6];
-    let load = |to, offset| word(0x79, to, input, offset, 0);
-    let store = |offset, from| word(0x7b, input, from, offset, 0);
-    let set = |to, constant| word(0xb7, to, 0, 0, constant);
-    let [add, subtract, multiply, divide] =
-        [0x0f, 0x1f, 0x2f, 0x3f].map(|opcode| move |to, by| word(opcode, to, by, 0, 0));
-    let credit = |offset, by| [load(sum, offset), add(sum, by), store(offset, sum)].concat();
-    let exit = word(0x95, 0, 0, 0, 0);
-    [
-        // out = (RESERVE - paid out) * amount / (RESERVE + paid in + amount)
-        [
-            load(amount, AMOUNT),
-            credit(POOL, amount),
-            set(base, RESERVE),
-            add(base, sum),
-        ]
-        .concat(),
-        [
-            load(paid, POOL + 8),
-            set(out, RESERVE),
-            subtract(out, paid),
-            multiply(out, amount),
-            divide(out, base),
-        ]
-        .concat(),
-        [credit(POOL + 8, out), credit(POSITION, out), set(result, 0), exit].concat(),
-    ]
-    .concat()
-}
-
-/// The program as the smallest shared object that the loader takes: a header, the code, and three sections.
+/// The program, for the current SBPF version.
 pub(crate) fn elf() -> Vec<u8> {
-    const NAMES: [u8; 24] = *b"\0.text\0.shstrtab\0\0\0\0\0\0\0\0";
-    const CODE_AT: u64 = 64;
-    const SHARED_OBJECT: u16 = 3;
-    const BPF: u16 = 247;
-    let code = code();
-    let names_at = CODE_AT + code.len() as u64;
-    let sections_at = names_at + NAMES.len() as u64;
-    let kind = (*b"\x7fELF\x02\x01\x01\0", 0_u64, SHARED_OBJECT, BPF, 1_u32);
-    // The entry and both tables; flags; the size of this header, size and number of the tables' rows, the row of names.
-    let header = (kind, [CODE_AT, CODE_AT, sections_at], 0_u32, [64_u16, 56, 0, 64, 3, 2]);
-    // Name and type; flags, address, offset and size; no links and no alignment.
-    let sections: [([u32; 2], [u64; 4], [u64; 3]); 3] = [
-        Default::default(),
-        ([1, 1], [6, CODE_AT, CODE_AT, code.len() as u64], [0; 3]),
-        ([7, 3], [0, 0, names_at, NAMES.len() as u64], [0; 3]),
-    ];
-    let [header, rest] =
-        [bincode::serialize(&header), bincode::serialize(&(NAMES, sections))].map(|bytes| bytes.expect("numbers"));
-    [header, code, rest].concat()
+    let [result, input, amount, paid, base, out, sum] = [0, 1, 2, 3, 4, 5, 6];
+    let load = |to, offset: usize| sbpf::load(to, input, offset as i16);
+    let [add, subtract, multiply, divide] =
+        [0x0f, 0x1f, 0x2f, 0x3f].map(|opcode| move |to, by| op(opcode, to, by, 0, 0));
+    let credit = |offset, by| [load(sum, offset), add(sum, by), sbpf::store(input, offset as i16, sum)];
+
+    // out = (RESERVE - paid out) * amount / (RESERVE + paid in + amount)
+    let mut code = vec![load(amount, AMOUNT)];
+    code.extend(credit(POOL, amount));
+    code.extend([set(base, RESERVE), add(base, sum)]);
+    code.extend([load(paid, POOL + 8), set(out, RESERVE), subtract(out, paid)]);
+    code.extend([multiply(out, amount), divide(out, base)]);
+
+    code.extend(credit(POOL + 8, out));
+    code.extend(credit(POSITION, out));
+    code.extend([set(result, 0), EXIT]);
+    sbpf::elf(&code)
 }

@@ -3,7 +3,7 @@
 use super::report::{AccountDifference, Changes, Difference, Values};
 use crate::fields::Idls;
 use solana_account::Account;
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 use solana_transaction_error::TransactionError;
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_rpc::idl::stock;

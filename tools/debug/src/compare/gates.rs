@@ -9,15 +9,15 @@ use std::collections::BTreeSet;
 use sundog_runtime::{
     Rules,
     bank::retained::{Recording, Replayer},
-    genesis::ALPENGLOW_GATE,
     rules::{KnownGate, MAINNET_DATE, Support},
 };
 
 /// The sets of gates that are tried first, because they explained another transaction. The oldest is forgotten.
 const SUSPECTS_MAX: usize = 4;
 /// The gates that concern shreds or inflation.
-const OUTSIDE_TRANSACTIONS: [&str; 4] = [
+const OUTSIDE_TRANSACTIONS: [&str; 5] = [
     "chained_merkle_conflict_duplicate_proofs",
+    "double_disinflation_rate",
     "full_inflation::devnet_and_testnet",
     "verify_retransmitter_signature",
     "vote_only_retransmitter_signed_fec_sets",
@@ -35,8 +35,13 @@ pub(super) struct Upcoming {
 impl Upcoming {
     /// The gates to add to this transaction's.
     pub(super) fn missing(&mut self, recording: &Recording) -> Set {
+        // A chain of an earlier release may lack the gates that mainnet has activated since.
+        let candidates = Rules::V4_4
+            .gates()
+            .iter()
+            .filter(|gate| gate.mainnet_slot.is_none() || gate.is_recent_default());
         let missing =
-            Set::from_iter(inactive().filter(|gate| obstacle(gate).is_none() && !recording.has_gate(&gate.id)));
+            Set::from_iter(candidates.filter(|gate| obstacle(gate).is_none() && !recording.has_gate(&gate.id)));
         self.tried.extend(missing.iter().map(|gate| gate.name));
         missing
     }
@@ -108,12 +113,10 @@ fn inactive() -> impl Iterator<Item = &'static KnownGate> {
 fn obstacle(gate: &KnownGate) -> Option<&'static str> {
     if gate.support == Support::Unsupported {
         Some("Sundog does not support them")
-    } else if gate.id == ALPENGLOW_GATE {
-        Some("it changes consensus; run the suite with --alpenglow")
     } else if gate.name.starts_with("set_lamports_per_byte_to_") {
         Some("clients read the rent before they sign; run the suite with --lamports-per-byte")
-    } else if gate.name == "disable_sbpf_v0_v1_v2_deployment" {
-        Some("deployments are not replayed; deploy on a chain that has it, with --activate-feature")
+    } else if gate.name == "relax_fee_payer_constraint" {
+        Some("it only changes which blocks are valid")
     } else if gate.name.ends_with("_sbpf_v0_execution") {
         Some("one cancels the other")
     } else if OUTSIDE_TRANSACTIONS.contains(&gate.name) {

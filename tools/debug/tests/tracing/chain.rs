@@ -99,6 +99,15 @@ impl Chain {
 
     /// `accounts` has the address, the owner and the size of each.
     pub(crate) fn with(elf: &[u8], accounts: &[(Pubkey, Pubkey, usize)]) -> Self {
+        Self::under(true, elf, accounts)
+    }
+
+    /// The same without the feature gates that mainnet has activated recently.
+    pub(crate) fn older(elf: &[u8]) -> Self {
+        Self::under(false, elf, &[(BALANCE, VAULT, 8)])
+    }
+
+    pub(crate) fn under(has_recent_gates: bool, elf: &[u8], accounts: &[(Pubkey, Pubkey, usize)]) -> Self {
         let vote = address(3);
         let validator = GenesisValidator {
             identity: LEADER,
@@ -111,6 +120,10 @@ impl Chain {
         };
         let mut genesis = LocalnetGenesis::new(1_700_000_000, PAYER, vec![validator]);
         genesis.hashes_per_tick = None;
+        if !has_recent_gates {
+            let recent = Rules::V4_4.gates().iter().filter(|gate| gate.is_recent_default());
+            genesis.deactivated.extend(recent.map(|gate| gate.id));
+        }
         genesis.more_accounts.extend(
             [VAULT, ROUTER]
                 .into_iter()
@@ -119,7 +132,7 @@ impl Chain {
         genesis.more_accounts.extend(
             accounts
                 .iter()
-                .map(|(at, owner, size)| (*at, Account::new(1_000_000_000, *size, owner))),
+                .map(|(at, owner, size)| (*at, Account::new_with_data(1_000_000_000, vec![0; *size], owner))),
         );
         let mut rules = GenesisRules::new(Rules::V4_4);
         rules.bls_keys.insert(vote, [7; 48]);

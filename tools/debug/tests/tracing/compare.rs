@@ -68,7 +68,7 @@ fn land(chain: &mut Chain, instructions: &[Instruction]) {
 
 /// A chain that runs this program, and a workspace that has built it.
 fn chain_of(elf: &[u8], instructions: &[Instruction]) -> Chain {
-    let mut chain = Chain::with(elf, &[(BALANCE, VAULT, 8)]);
+    let mut chain = Chain::older(elf);
     chain.write(BUILD, elf);
     chain.write("target/deploy/vault.so", elf);
     land(&mut chain, instructions);
@@ -169,18 +169,15 @@ fn neither_the_same_build_nor_the_upcoming_gates_change_an_ordinary_suite() {
             .find(|untried| untried.gates.contains(&name))
             .map(|it| it.reason)
     };
-    assert!(gates.tried.contains(&"account_data_direct_mapping") && !gates.tried.contains(&"alpenglow"));
-    assert_eq!(
-        reason("enable_big_mod_exp_syscall"),
-        Some("Sundog does not support them")
-    );
+    assert!(gates.tried.contains(&"enable_big_mod_exp_syscall") && !gates.tried.contains(&"alpenglow"));
+    assert_eq!(reason("block_revenue_sharing"), Some("Sundog does not support them"));
     assert!(reason("set_lamports_per_byte_to_696").is_some() && reason("enable_sha512_syscall").is_none());
     assert!(reason("disable_sbpf_v0_execution").is_some() && reason("verify_retransmitter_signature").is_some());
 }
 
 #[test]
 fn a_write_to_a_read_only_account_is_blamed_on_its_gate_and_line() {
-    let mut chain = Chain::new();
+    let mut chain = Chain::older(&stripped());
     for tag in [DEPOSIT, DEPOSIT, WITHDRAW] {
         let accounts = vec![AccountMeta::new_readonly(BALANCE, false)];
         land(
@@ -212,6 +209,23 @@ fn a_write_to_a_read_only_account_is_blamed_on_its_gate_and_line() {
         [None, Some("instruction modified data of a read-only account")]
     );
     assert_eq!(text(withdraw), Some("*self.balance -= amount;"));
+}
+
+#[test]
+fn a_failure_that_only_a_recent_gate_causes_names_the_gate_and_its_flag() {
+    let accounts = vec![AccountMeta::new_readonly(BALANCE, false)];
+    let rewriting = [Instruction {
+        accounts,
+        ..call(DEPOSIT, 0)
+    }];
+    let report = Chain::new().run(&rewriting);
+    let flags = Vec::from_iter(report.gates.iter().map(|gate| &gate.flag));
+    assert_eq!(flags, ["--deactivate-feature virtual_address_space_adjustments"]);
+    assert!(line(&report.failure.unwrap().place).contains("*self.balance"));
+
+    assert!(Chain::older(&stripped()).run(&rewriting).failure.is_none());
+    let overdrawn = Chain::new().run(&[call(WITHDRAW, 1)]);
+    assert!(overdrawn.failure.is_some() && overdrawn.gates.is_empty());
 }
 
 #[test]

@@ -14,7 +14,7 @@ struct Recorded {
 }
 
 /// The chain that the recording starts from, and each instruction with the hashes of its traces.
-pub(crate) fn recorded() -> (Chain, Vec<(Instruction, BTreeSet<String>)>) {
+pub(crate) fn recorded(has_recent_gates: bool) -> (Chain, Vec<(Instruction, BTreeSet<String>)>) {
     let Recorded { accounts, transactions } = serde_json::from_str(include_str!("../litesvm/traces.json")).unwrap();
     let accounts = accounts
         .iter()
@@ -32,12 +32,16 @@ pub(crate) fn recorded() -> (Chain, Vec<(Instruction, BTreeSet<String>)>) {
             hashes,
         ));
     }
-    (Chain::with(ELF, &Vec::from_iter(accounts)), instructions)
+    (
+        Chain::under(has_recent_gates, ELF, &Vec::from_iter(accounts)),
+        instructions,
+    )
 }
 
 #[test]
 fn register_traces_equal_those_of_litesvm() {
-    let (mut chain, instructions) = recorded();
+    // The recorded release of LiteSVM has mainnet's gates from before direct mapping, which moves addresses.
+    let (mut chain, instructions) = recorded(false);
     assert_eq!(instructions.len(), 23);
     let mut different = Vec::new();
     for (id, (instruction, expected)) in (0..).zip(instructions) {

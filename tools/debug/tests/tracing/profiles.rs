@@ -30,7 +30,7 @@ fn generate(random: &mut ChaCha8Rng, number: u64, recorded: &[Instruction]) -> V
 
 #[test]
 fn a_thousand_generated_profiles_add_up_exactly() {
-    let (mut chain, recorded) = litesvm::recorded();
+    let (mut chain, recorded) = litesvm::recorded(true);
     let recorded: Vec<_> = recorded.into_iter().map(|(instruction, _)| instruction).collect();
     let mut random = ChaCha8Rng::seed_from_u64(1);
     let transactions: Vec<_> = (0..1_000)

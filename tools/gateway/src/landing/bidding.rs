@@ -300,3 +300,31 @@ fn bid(payer: &Keypair, accounts: &[Pubkey], units: u64, number: u32, blockhash:
     let message = Message::new(&instructions, Some(&payer.pubkey()));
     encode_transaction(&solana_transaction::Transaction::new(&[payer], message, blockhash).into())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use solana_system_interface::instruction::transfer;
+    use sundog_gulfstream::price;
+    use sundog_types::{payments, transaction::decode_whole_transaction};
+
+    #[test]
+    fn a_bid_outranks_a_free_transfer_but_not_the_smallest_one_that_pays_its_price() {
+        let payer = Keypair::new_from_array([1; 32]);
+        let account = Pubkey::new_from_array([2; 32]);
+        let priority_at = |unit_price| {
+            let [limit, price_instruction] = payments::budget(450, unit_price);
+            let instructions = [limit, price_instruction, transfer(&payer.pubkey(), &account, 1)];
+            price(&payments::signed(&payer, &instructions, Hash::default())).priority()
+        };
+
+        for units in possible_account_limits(|_| true) {
+            let bid = bid(&payer, &[account], units, 1, Hash::default());
+            let priority = price(&decode_whole_transaction(&bid).unwrap().transaction).priority();
+            assert!(
+                priority_at(0) < priority && priority < priority_at(PRICE),
+                "{units}: {priority}"
+            );
+        }
+    }
+}

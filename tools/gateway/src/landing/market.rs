@@ -9,9 +9,9 @@ use std::sync::{
 };
 use sundog_types::{Pubkey, lock};
 
-/// What a bid pays per compute unit, in micro-lamports. Leaders rank by the whole fee, so at a lower price the base fee
-/// would decide, and paying the reported price would not be enough.
-pub(super) const PRICE: u64 = 2_000_000;
+/// What a bid pays per compute unit, in micro-lamports. Leaders divide the whole fee by a cost that includes the limit on
+/// loaded data, so a lower price would not get a transfer with an exact compute unit limit past the bids.
+pub(super) const PRICE: u64 = 10_000_000;
 
 #[derive(Default)]
 pub(crate) struct Market {

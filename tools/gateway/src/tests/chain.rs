@@ -150,7 +150,7 @@ fn slots_are_skipped_before_and_after_the_slot_that_a_call_returns() {
 #[test]
 fn the_first_median_fee_shows_congestion_only_if_the_plan_has_it() {
     for (fault, median) in [
-        ("congestion-9@sendTransaction:5", 2_000_000),
+        ("congestion-9@sendTransaction:5", 10_000_000),
         ("drop@sendTransaction:1", 0),
     ] {
         let rig = Rig::new(&[fault]);
@@ -165,7 +165,7 @@ fn the_first_median_fee_shows_congestion_only_if_the_plan_has_it() {
 #[test]
 fn quicknode_shows_congestion_for_a_program_that_no_bid_calls() {
     for (fault, price) in [
-        ("congestion-9@sendTransaction:5", 2_000_000),
+        ("congestion-9@sendTransaction:5", 10_000_000),
         ("drop@sendTransaction:1", 0),
     ] {
         let rig = Rig::new(&[fault]);

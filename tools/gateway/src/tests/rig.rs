@@ -75,7 +75,7 @@ impl Chain {
             }
             // Each transaction so far has had a block of its own.
             "getRecentPrioritizationFees" => (0..150)
-                .map(|block| json!({"prioritizationFee": if block < self.sends.len() { 2_000_000 } else { 0 }}))
+                .map(|block| json!({"prioritizationFee": if block < self.sends.len() { 10_000_000 } else { 0 }}))
                 .collect(),
             "qn_estimatePriorityFees" => {
                 let Ok(account) = call.param(0)["account"].as_str().unwrap_or_default().parse() else {
@@ -83,7 +83,7 @@ impl Chain {
                 };
                 let mut sent = self.sends.iter().filter_map(Call::decode);
                 let is_used = sent.any(|sent| sent.message.static_account_keys().contains(&account));
-                json!({"recommended": if is_used { 2_000_000 } else { 0 }})
+                json!({"recommended": if is_used { 10_000_000 } else { 0 }})
             }
             "getMultipleAccounts" if call.param(0)[0] != "A" => {
                 json!({"value": vec![Value::Null; call.subjects().len()]})

@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use sundog_console::events::{self, Problem};
 use sundog_runtime::{
     GenesisConfig, Rules,
-    genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, MAINNET_RENT_GATE},
+    genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE},
     rules::{MAINNET_DATE, Support, gate_address, slot_time_gates},
 };
 use sundog_types::ConsensusKind;
@@ -241,9 +241,6 @@ impl FeatureChoice {
                     .filter(|(_, time)| slot <= *time)
                     .map(|(gate, _)| gate),
             );
-            if rules.lamports_per_byte == Some(MAINNET_LAMPORTS_PER_BYTE) {
-                rules.activated.insert(MAINNET_RENT_GATE);
-            }
         }
         let inactive_there = brought.deactivated.difference(&rules.activated).copied();
         let deactivated = addresses(&self.deactivated).chain(inactive_there).collect();
@@ -304,7 +301,7 @@ mod tests {
     fn gates_are_switched_by_the_name_that_they_have_under_the_chosen_rules() {
         let moved = "account_data_direct_mapping";
         assert_ne!(gate_address(moved, Rules::V3_1), gate_address(moved, Rules::V4_4));
-        assert!(!activates(&[], 400, moved) && activates(&["--activate-feature", moved], 400, moved));
+        assert!(activates(&[], 400, moved) && !activates(&["--deactivate-feature", moved], 400, moved));
         assert!(activates(&["--rules", "3.1"], 400, moved));
         assert!(!activates(
             &["--rules", "3.1", "--deactivate-feature", moved],

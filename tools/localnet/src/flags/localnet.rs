@@ -130,14 +130,17 @@ pub struct StartArgs {
     /// Allow `partition`, `lag` and the other faults. The live view always allows them.
     #[arg(long)]
     pub(crate) faults: bool,
-    /// Serve RPC as a flaky hosted provider does. PROFILE is calm, production, congested, outage, or a TOML file. A
-    /// gateway takes --rpc-port, and the nodes get free ports. Implies --faults.
+    /// Serve RPC as a flaky hosted provider does. PROFILE is calm, production, congested, outage, read-services, or a
+    /// TOML file. A gateway takes --rpc-port, and the nodes get free ports. Implies --faults.
     #[arg(long, value_name = "PROFILE")]
     pub(crate) conditions: Option<String>,
     /// Replace programs and their IDLs when they are rebuilt. It watches the workspace's programs in DIR, by default
     /// target/deploy, and those of --bpf-program and --upgradeable-program. Implies --cheatcodes.
     #[arg(long, value_name = "DIR")]
     pub(crate) watch: Option<Option<PathBuf>>,
+    /// Refuse these cheatcodes and `requestAirdrop` on every node, for clients that you do not trust. With no value: all.
+    #[arg(long, value_name = "METHODS", num_args = 0..=1, value_delimiter = ',', default_missing_value = "all")]
+    pub(crate) lock_cheatcodes: Vec<String>,
     /// Record each node's inputs for `sundog replay`, up to this many MiB for each of its last four runs. With no
     /// value: 256.
     #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "256")]
@@ -247,6 +250,7 @@ impl StartArgs {
         self.senders.fill_from(other.senders);
         self.conditions = self.conditions.take().or(other.conditions);
         self.faults |= other.faults;
+        self.lock_cheatcodes.extend(other.lock_cheatcodes);
         self.watch = self.watch.take().or(other.watch);
         self.accounts.add_programs(other.accounts);
         self.fanout = self.fanout.or(other.fanout);

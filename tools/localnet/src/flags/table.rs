@@ -159,6 +159,7 @@ flags! {
 
     SharedMachine       "shared-machine"        Plain,   Kept,        Passed,  Passed,  "SUNDOG_SHARED_MACHINE";
     Watch               "watch"                 NewPath, Kept,        Refused, Dropped;
+    LockCheatcodes      "lock-cheatcodes"       Plain,   Kept,        Passed,  Passed;
     Fork                "fork"                  Secret,  Kept,        Passed,  Passed;
     ForkCache           "fork-cache"            NewPath, Kept,        Passed,  Passed;
     Conditions          "conditions"            Profile, Kept,        Own,     Dropped;
@@ -244,7 +245,10 @@ flags! {
 impl Flag {
     /// Whether its value is a list with commas.
     pub(crate) const fn takes_list(self) -> bool {
-        matches!(self, Self::Forget | Self::Regions | Self::ShredReceiverAddress)
+        matches!(
+            self,
+            Self::Forget | Self::LockCheatcodes | Self::Regions | Self::ShredReceiverAddress
+        )
     }
 
     /// The option with this long name, with or without its dashes.

@@ -163,10 +163,17 @@ impl GenesisPlan {
 
         // Earlier releases knew another rent for mainnet.
         let kept_rent = self.features.lamports_per_byte().map(|_| rent_of(genesis));
-        let brought = Brought {
+        let mut brought = Brought {
             lamports_per_byte: self.brought.lamports_per_byte.or(kept_rent),
             ..self.brought.clone()
         };
+
+        // They also had fewer feature gates by default.
+        for gate in self.features.rules.gates() {
+            if gate.is_recent_default() && !genesis.accounts.contains_key(&gate.id) {
+                brought.deactivated.insert(gate.id);
+            }
+        }
         self.under_rules(again, &brought, voter)
             .is_ok_and(|again| again == *genesis)
     }

@@ -14,7 +14,7 @@ use sundog_console::events::{self, Code, Problem};
 use sundog_runtime::{
     Rules,
     genesis::ALPENGLOW_GATE,
-    rules::{MAINNET_DATE, Support, slot_time_gates},
+    rules::{MAINNET_DATE, Support, UnimplementedGate, slot_time_gates},
 };
 
 /// The first gate works only with the second, which we lack. `solana create-vote-account` checks the first alone, and
@@ -43,12 +43,12 @@ pub(crate) fn wanted(args: &StartArgs, rules: Rules, source: &SourceFacts) -> Op
 
 /// Why a fork cannot follow an active gate of its source.
 fn obstacle(rules: Rules, id: &Address, active: &BTreeSet<Address>) -> Option<String> {
+    if let Some(effect) = UnimplementedGate(*id).known().and_then(|gate| gate.effect) {
+        return Some(format!("not supported: {effect}"));
+    }
     let Some(gate) = rules.gate(id) else {
         return Some(format!("not in Agave {rules}"));
     };
-    if gate.support == Support::Unsupported {
-        return Some("not supported".to_owned());
-    }
 
     let (dependent, needed) = DEPENDENT_GATE;
     let is_needed_active = || {
@@ -124,7 +124,8 @@ fn differing(rules: Rules, active: &BTreeSet<Address>, is_active_here: &dyn Fn(&
     for id in BTreeSet::from_iter(switchable.chain(active.iter().copied())) {
         let is_exempt = id == ALPENGLOW_GATE || slot_time_gates().any(|(gate, _)| gate == id);
         if !is_exempt && active.contains(&id) != is_active_here(&id) {
-            names.push(name(&id));
+            let unimplemented = UnimplementedGate::under(rules, &id).filter(|gate| gate.known().is_some());
+            names.push(unimplemented.map_or_else(|| name(&id), |gate| gate.to_string()));
         }
     }
     names.sort_unstable();
@@ -159,8 +160,8 @@ fn warning(text: String) -> String {
     events::warning(&Problem::new(Code::FeatureGatesDiffer).text("warning: ").text(text))
 }
 
-/// A gate's name, or its address if no rules of ours know it.
+/// A gate's name, or its address if our table lacks it.
 fn name(id: &Address) -> String {
-    let known = Rules::V4_4.gate(id).or_else(|| Rules::V3_1.gate(id));
+    let known = UnimplementedGate(*id).known();
     known.map_or_else(|| id.to_string(), |gate| gate.name.to_owned())
 }

@@ -76,6 +76,8 @@ pub(crate) struct RunSpec {
     pub shares_machine: Option<bool>,
     /// The nodes' flags for senders and shred readers.
     pub sender_flags: SenderFlags,
+    /// The methods of `--lock-cheatcodes`.
+    pub locked_methods: Vec<String>,
     /// Another `sundog` for all nodes.
     pub node_binary: Option<PathBuf>,
     /// The programs of `--watch`.
@@ -217,6 +219,7 @@ impl RunSpec {
             shares_machine: args.shared_machine,
             // They depend on the chain, which is resolved later.
             sender_flags: SenderFlags::default(),
+            locked_methods: locked_methods(args)?,
             watched: watched(args, &mut notices)?,
             program_files: programs.into_values().map(|build| build.file).collect(),
             fingerprints: unmet::run_fingerprints(args, has_faults),
@@ -276,4 +279,14 @@ fn without_effect_on_agave(args: &StartArgs) -> Vec<String> {
         }
     }
     warnings
+}
+
+/// Checks `--lock-cheatcodes` before any node is started.
+fn locked_methods(args: &StartArgs) -> anyhow::Result<Vec<String>> {
+    sundog_rpc::LockedMethods::parse(&args.lock_cheatcodes).map_err(anyhow::Error::msg)?;
+    anyhow::ensure!(
+        args.lock_cheatcodes.is_empty() || args.watch.is_none(),
+        "--watch replaces programs with cheatcodes, so it cannot be combined with --lock-cheatcodes; omit or --forget one"
+    );
+    Ok(args.lock_cheatcodes.clone())
 }

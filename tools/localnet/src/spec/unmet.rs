@@ -200,7 +200,7 @@ mod tests {
         let running = running("");
         let lines = "--alpenglow|--validators 4|--stakes 5,3,2|--fast|--slot-ms 50|--ticks-per-slot 8|--slots-per-epoch 64|\
             --inflation full|--fanout 2|--limit-ledger-size|--limit-blockstore-size 9|--rules 3.1|--like mainnet|\
-            --activate-feature enable_sha512_syscall|--deactivate-feature raise_account_cu_limit|--instant|--cheatcodes|\
+            --activate-feature enable_big_mod_exp_syscall|--deactivate-feature raise_account_cu_limit|--instant|--cheatcodes|\
             --clock solana|--compute-unit-limit 9|--airdrop KEY|--mint KEY|--faucet-sol 7|--warp-slot 9|--config a.yml|\
             --maybe-clone KEY -ul|--clone-feature-set -ul|--clone KEY -ul|--rpc-port 8899|--bind-address 0.0.0.0|--faults|\
             --record|--fork localhost|--websocket-port 21400|--tpu-quic-port 21500|--lamports-per-byte 5080|\

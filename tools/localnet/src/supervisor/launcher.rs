@@ -76,6 +76,7 @@ pub(crate) struct Launcher {
     record_mib: Option<u32>,
     shares_machine: Option<bool>,
     sender_flags: SenderFlags,
+    locked_methods: Vec<String>,
     hides_forks: bool,
     signs_any_airdrop: bool,
     /// Where the nodes get the accounts of a fork, and the file that caches them.
@@ -101,6 +102,7 @@ impl Launcher {
             record_mib: run.record_mib,
             shares_machine: run.shares_machine,
             sender_flags: run.sender_flags.clone(),
+            locked_methods: run.locked_methods.clone(),
             hides_forks: run.hides_forks,
             signs_any_airdrop: run.signs_any_airdrop,
             fork_cache: fork.as_ref().map(Fork::cache_path),
@@ -322,6 +324,11 @@ impl Launcher {
         let shares_machine = self.shares_machine.unwrap_or(!registry.plan.features.is_like_mainnet());
         flags.push(format!("--shared-machine={shares_machine}"));
         flags.extend_from_slice(&self.sender_flags.sundog);
+        flags.extend(
+            self.locked_methods
+                .iter()
+                .map(|method| format!("--lock-cheatcodes={method}")),
+        );
         flags.extend(self.hides_forks.then(|| "--hide-forks".to_owned()));
         flags.extend(self.signs_any_airdrop.then(|| "--sign-any-airdrop".to_owned()));
         flags

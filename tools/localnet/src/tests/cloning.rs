@@ -86,7 +86,7 @@ pub(crate) fn lookup(accounts: &BTreeMap<Address, Account>, call: &Value) -> Res
 
 fn poor_accounts(count: u8) -> BTreeMap<Address, Account> {
     (1..=count)
-        .map(|number| (address(number), Account::new(1, 10, &address(0))))
+        .map(|number| (address(number), Account::new_with_data(1, vec![0; 10], &address(0))))
         .collect()
 }
 

@@ -50,7 +50,7 @@ impl Project {
             StakeFlags::empty(),
         );
         let stake = Account::new_data(delegation.stake, &state, &stake::ID).expect("it encodes");
-        Self::with_fixtures(&[(address(1), Account::new(1, 0, &vote::ID)), (address(2), stake)])
+        Self::with_fixtures(&[(address(1), Account::empty(1, &vote::ID)), (address(2), stake)])
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -300,7 +300,12 @@ fn a_genesis_holds_many_large_accounts() -> anyhow::Result<()> {
     const { assert!(MAX_GENESIS_BYTES > 512 << 20) };
     let project = Project::with_fixtures(&[]);
     let accounts = (1..=7)
-        .map(|number| (address(number), Account::new(1, 10 << 20, &address(0))))
+        .map(|number| {
+            (
+                address(number),
+                Account::new_with_data(1, vec![0; 10 << 20], &address(0)),
+            )
+        })
         .collect();
     make_genesis(
         &Layout::new(&project.file("")),

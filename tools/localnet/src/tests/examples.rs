@@ -53,6 +53,7 @@ pub(super) fn example(flag: Flag) -> [&'static str; 3] {
         Flag::TpuConnectionRate => ["70", "--like mainnet", "-per-minute=70"],
         Flag::ShredReceiverAddress => ["localhost:7", "", "--shred-receiver-address=127.0.0.1:7"],
 
+        Flag::LockCheatcodes => ["requestAirdrop", "", "--lock-cheatcodes=requestAirdrop"],
         Flag::Fork => ["$SOURCE", "--cheatcodes", "SUNDOG_FORK_SOURCE="],
         Flag::ForkCache => ["$DIR/pinned.jsonl", "--fork $SOURCE", "pinned.jsonl"],
         Flag::Conditions => ["outage", "", "mode: conditions"],
@@ -176,7 +177,7 @@ impl Placeholders {
             table,
             Account {
                 data,
-                ..Account::new(1, 0, &address_lookup_table::ID)
+                ..Account::empty(1, &address_lookup_table::ID)
             },
         );
 
@@ -190,7 +191,7 @@ impl Placeholders {
             ("$PORT", ports.port(0).to_string()),
             ("$END", ports.port(8).to_string()),
             ("$ON", gate("raise_account_cu_limit")),
-            ("$OFF", gate("enable_sha512_syscall")),
+            ("$OFF", gate("enable_big_mod_exp_syscall")),
         ];
         Self { values, _ports: ports }
     }

@@ -22,7 +22,7 @@ use sundog_runtime::{
 use sundog_types::{lock, sbpf};
 
 /// A gate that a new chain lacks by default, and one that it has.
-const COMING: &str = "enable_sha512_syscall";
+const COMING: &str = "enable_big_mod_exp_syscall";
 const USUAL: &str = "enable_bls12_381_syscall";
 /// A loopback port that nothing can listen on.
 const UNREACHABLE: &str = "127.0.0.1:0";
@@ -239,7 +239,7 @@ fn only_an_activated_account_of_the_feature_program_is_an_active_gate() {
             data: vec![1],
             ..gate_account(Some(7))
         },
-        Account::new(1, 0, &system_program::ID),
+        Account::empty(1, &system_program::ID),
         gate_account(None),
     ] {
         lock(&rig.cluster).accounts.insert(id(COMING), account);
@@ -266,7 +266,10 @@ fn each_active_gate_that_a_fork_cannot_follow_is_named_and_it_still_starts() {
     rig.activate("stricter_abi_and_runtime_constraints");
     let fork = rig.fork(&[]);
     for gate in &unsupported {
-        fork.check(&[COMING, USUAL], &format!("{} (not supported)", gate.name));
+        fork.check(
+            &[COMING, USUAL],
+            &format!("{} (not supported: {})", gate.name, gate.effect.unwrap()),
+        );
     }
     fork.check(
         &[COMING, USUAL],
@@ -359,7 +362,7 @@ fn the_users_gate_flags_win_over_the_source() {
     rig.fork(&["--deactivate-feature", COMING]).check(&[USUAL], "");
     rig.fork(&["--activate-feature", USUAL]).check(&[COMING], "");
 
-    let differs = format!("sets this fork's feature gates; the source differs in {USUAL}, {COMING}");
+    let differs = format!("sets this fork's feature gates; the source differs in {COMING}, {USUAL}");
     rig.fork(&["--rules=4.4"]).check(&[], &format!("--rules {differs}"));
     let like = rig.fork(&["--like=mainnet"]);
     assert!(like.has(USUAL) && !like.has(COMING) && like.has("reduce_slot_time_to_200ms"));
@@ -395,16 +398,16 @@ fn a_fork_keeps_the_users_consensus_and_slot_time() {
 fn a_forks_programs_are_checked_under_its_sources_gates() {
     let rig = Rig::new();
     let (key, file) = (address(9).to_string(), rig.path("program.so"));
-    // The number is the hash of `sol_sha512`.
+    // The number is the hash of `sol_big_mod_exp`.
     fs::write(
         &file,
-        sbpf::elf(&[sbpf::op(0x85, 0, 0, 0, 0x9229_cdcc_u32.cast_signed()), sbpf::EXIT]),
+        sbpf::elf(&[sbpf::op(0x85, 0, 0, 0, 0x780e_4c15_u32.cast_signed()), sbpf::EXIT]),
     )
     .expect("a file");
     let warns = || {
         rig.fork(&["--bpf-program", &key, &file])
             .said
-            .contains("calls the syscall sol_sha512")
+            .contains("calls the syscall sol_big_mod_exp")
     };
     assert!(!warns());
     lock(&rig.cluster).accounts.remove(&id(COMING));
@@ -491,20 +494,22 @@ fn the_default_cache_has_the_last_known_gates_for_a_source_that_fails() {
 #[test]
 fn a_pinned_cache_keeps_the_sources_first_gates_online_and_offline_but_not_the_flags_of_a_run() {
     let rig = Rig::new();
-    rig.activate("enable_big_mod_exp_syscall");
+    rig.activate("block_revenue_sharing");
     rig.fork(&[
         "--fork-cache",
         &rig.path("pinned.jsonl"),
         "--deactivate-feature",
         COMING,
     ])
-    .check(&[USUAL], "big_mod");
+    .check(&[USUAL], "revenue");
     rig.activate(USUAL);
     rig.take_calls("getMultipleAccounts");
 
     for url in [&rig.url, UNREACHABLE, &rig.url] {
-        rig.pinned(url)
-            .check(&[COMING, USUAL], "enable_big_mod_exp_syscall (not supported)");
+        rig.pinned(url).check(
+            &[COMING, USUAL],
+            "block_revenue_sharing (not supported: validators share",
+        );
     }
     assert_eq!(rig.take_calls("getMultipleAccounts"), 0);
     assert!(

@@ -99,7 +99,7 @@ impl Rig {
     fn set(&self, number: u8, lamports: u64) {
         lock(&self.cluster)
             .accounts
-            .insert(address(number), Account::new(lamports, 8, &PROGRAM));
+            .insert(address(number), Account::new_with_data(lamports, vec![0; 8], &PROGRAM));
     }
 
     fn script(&self, method: &'static str, response: Response) {

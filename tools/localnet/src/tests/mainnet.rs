@@ -3,7 +3,7 @@
 use super::*;
 use crate::{flags::feature_choice::rent_of, supervisor::registry::Registry};
 use std::cell::RefCell;
-use sundog_runtime::genesis::{GenesisConfig, MAINNET_RENT_GATE};
+use sundog_runtime::genesis::GenesisConfig;
 
 /// The genesis after a start, and what the start said.
 fn start(directory: &Path, line: &[&str]) -> (GenesisConfig, String) {
@@ -21,7 +21,6 @@ fn start(directory: &Path, line: &[&str]) -> (GenesisConfig, String) {
 fn a_stored_chain_keeps_its_rent_and_gates_until_it_is_reset() {
     let directory = tempfile::tempdir().expect("a directory");
     let (stored, _) = start(directory.path(), &["--like=mainnet", "--lamports-per-byte=5080"]);
-    assert!(!stored.accounts.contains_key(&MAINNET_RENT_GATE));
     for line in [&[][..], &["--like=mainnet"]] {
         let (resumed, said) = start(directory.path(), line);
         assert_eq!(resumed.hash(), stored.hash());
@@ -30,9 +29,9 @@ fn a_stored_chain_keeps_its_rent_and_gates_until_it_is_reset() {
 
     for line in [&["--like=mainnet", "--reset"][..], &[]] {
         let (genesis, said) = start(directory.path(), line);
-        assert!(rent_of(&genesis) == 2_575 && genesis.accounts.contains_key(&MAINNET_RENT_GATE));
+        assert_eq!(rent_of(&genesis), 2_575);
         assert!(
-            said.contains("gates as of 2026-10-15, and its rent as of 2026-12"),
+            said.contains("gates as of 2026-12-29, and its rent as of 2026-12"),
             "{said}"
         );
     }

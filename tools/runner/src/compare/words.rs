@@ -107,7 +107,7 @@ impl<'a> Findings<'a> {
         if let Some(gates) = &self.comparison.gates {
             let tried = counted(gates.tried.len(), "gate");
             notes.push(format!(
-                "Tried {tried} together, which mainnet had not activated on {}.",
+                "Tried {tried} together, from the table of feature gates of {}.",
                 gates.mainnet_date
             ));
             for untried in &gates.not_tried {

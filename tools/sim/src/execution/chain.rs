@@ -78,7 +78,7 @@ pub(super) fn genesis(release: Release, cast: &Cast) -> GenesisConfig {
     if release == Release::OlderBeforeSimd186 {
         let is_simd_186 = |name| name == "formalize_loaded_transaction_data_size";
         let gate = FEATURE_GATES.iter().find(|gate| is_simd_186(gate.name));
-        let pending = Account::new(LAMPORTS_PER_SOL, 9, &solana_sdk_ids::feature::ID);
+        let pending = Account::new_with_data(LAMPORTS_PER_SOL, vec![0; 9], &solana_sdk_ids::feature::ID);
         localnet.brought.insert(gate.expect("3.1 knows it").id, pending);
     }
     localnet.build(&rules).expect("the cast's keys are distinct")

@@ -3,7 +3,7 @@
 use super::generator::{self, Generated};
 use serde::Serialize;
 use solana_account::ReadableAccount as _;
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 use solana_transaction::TransactionError;
 use std::collections::BTreeMap;
 use sundog_runtime::{

@@ -5,7 +5,7 @@ use sundog_gossip::wire::duplicate::DuplicateProof;
 use sundog_turbine::window::duplicate_proof;
 use sundog_types::{
     Pubkey, Slot,
-    shred::{Parsed, Shred, signature_holds},
+    shred::{Gate, Gates, Parsed, Shred, signature_holds},
 };
 
 /// An unverified claim from gossip: two shreds that are meant to prove that a leader equivocated in a slot.
@@ -15,6 +15,8 @@ pub struct ProofCheck {
     pub leader: Pubkey,
     /// The shred version of the chain.
     pub shred_version: u16,
+    /// The feature gates for the slot's shreds.
+    pub gates: Gates,
     /// The shreds, as they were on the wire.
     pub shreds: Box<DuplicateProof>,
 }
@@ -28,6 +30,14 @@ impl ProofCheck {
         let first = parse(&self.shreds.first)?;
         let second = parse(&self.shreds.second)?;
         if first.slot() != self.slot {
+            return None;
+        }
+
+        // Turbine drops such shreds, so they must not make a block a duplicate either.
+        let has_fixed_proofs = [&first, &second]
+            .iter()
+            .all(|shred| shred.variant().has_fixed_proof_size());
+        if self.gates.has(Gate::FixedProofSize) && !has_fixed_proofs {
             return None;
         }
 

@@ -12,6 +12,7 @@ use crate::{
     },
     job::replay::BlockStats,
     outbox::{Outbox, Routed},
+    ports::Effect,
     producer::ports::{self as producer, Input as Produce},
     replay::{
         self, Input as Replay, ReplayView,
@@ -190,6 +191,11 @@ impl Node {
                 self.note_quorum();
                 self.storage.unwritten_blocks.push(stored);
 
+                let parent_epoch = frozen.bank.epoch_schedule().get_epoch(frozen.bank.parent_slot().get());
+                if parent_epoch != frozen.bank.epoch().get() {
+                    self.stop_at_unimplemented_gate();
+                }
+
                 self.consensus(Consensus::Frozen(&frozen));
                 self.advance_ledger_replay(slot);
                 self.replay(Replay::ResumeChildren(slot));
@@ -202,6 +208,7 @@ impl Node {
                 self.consensus(Consensus::Dead(slot));
                 self.advance_ledger_replay(slot);
                 self.blame_sync_peer(slot);
+                self.stop_at_unimplemented_gate();
             }
             E::Dumped { slot, was_frozen } => {
                 let length = self.turbine.length(slot).unwrap_or_default();
@@ -211,6 +218,19 @@ impl Node {
                 }
             }
         }
+    }
+
+    /// Ends the node if its cluster activates a gate that it lacks. It could only diverge from then on.
+    fn stop_at_unimplemented_gate(&mut self) {
+        // The root is asked, because the cluster may abandon any later block.
+        let root = self.bank_forks().root_bank();
+        let Some(gate) = root.unimplemented_gate() else {
+            return;
+        };
+        let why = format!(
+            "the cluster activates the feature gate {gate}, which is not supported; use Agave for this cluster"
+        );
+        self.out.push(Effect::Stop { why });
     }
 
     fn advance_ledger_replay(&mut self, slot: Slot) {

@@ -23,8 +23,8 @@ use sundog_gulfstream::{DropReason, Source, Step, VerifiedTransaction, signature
 use sundog_turbine::sync;
 use sundog_turbine::{SendKind, backlog::Priority};
 use sundog_types::{
-    Machine, Now, Pubkey, ShredIndex, Slot, compact::CompactCollect, entry::DeshreddedBatch, peer::Peer, peer::Socket,
-    shred::View as ShredView, transaction::encode_transaction,
+    Epoch, Machine, Now, Pubkey, ShredIndex, Slot, compact::CompactCollect, entry::DeshreddedBatch, peer::Peer,
+    peer::Socket, shred::View as ShredView, transaction::encode_transaction,
 };
 
 /// Gives a protocol an input, or with `None` its timeout, and returns its effects.
@@ -255,9 +255,11 @@ impl Node {
                 let Some(leader) = self.schedules.leaders.leader(slot) else {
                     return;
                 };
+                let root = self.bank_forks().root_bank();
                 let claim = ProofCheck {
                     slot,
                     leader,
+                    gates: root.shred_gates(Epoch::new(root.epoch_schedule().get_epoch(slot.get()))),
                     shred_version: self.config.shred_version,
                     shreds,
                 };

@@ -141,7 +141,7 @@ mod tests {
             });
             let others = Gate::ALL
                 .into_iter()
-                .filter(|gate| *gate != off)
+                .filter(|gate| ![off, Gate::FixedProofSize].contains(gate))
                 .fold(Gates::NONE, Gates::with);
             assert_eq!(fixture.schedules.shred_gates, Some(others), "{name}");
         }

@@ -86,7 +86,7 @@ impl Congester {
         // A leader ranks by its reward per unit, in which the base fee favors small transactions. Each smaller filler
         // bids less, so that it ranks just below the one before it.
         let price = sundog_gulfstream::price(first);
-        let overhead_units = price.cost_units - u64::from(FILLER_UNITS_MAX);
+        let overhead_units = price.reserved_units() - u64::from(FILLER_UNITS_MAX);
         let priority_fee = (u64::from(self.price) * u64::from(FILLER_UNITS_MAX)).div_ceil(MICRO);
         let base_reward = price.reward_lamports - priority_fee;
 

@@ -158,7 +158,7 @@ impl Forger<'_> {
             let mut instructions = payments::budget(TRANSFER_COMPUTE_UNITS, flood.price.into()).to_vec();
             if flood.with == Flood::Programs {
                 instructions = payments::budget(5 * TRANSFER_COMPUTE_UNITS, flood.price.into()).to_vec();
-                instructions.extend(super::malformed::deployment(&me, number));
+                instructions.extend(super::malformed::deployment(&me, self.bank.rules(), number));
             }
             instructions.push(solana_system_interface::instruction::transfer(&me, &me, lamports));
             if flood.with == Flood::Heavy {

@@ -3,6 +3,7 @@
 use solana_instruction::{AccountMeta, Instruction};
 use solana_sdk_ids::{bpf_loader_upgradeable::ID as LOADER, system_program, sysvar};
 use solana_system_interface::instruction::{create_account_with_seed, transfer};
+use sundog_runtime::Rules;
 use sundog_types::{Pubkey, sbpf};
 
 /// The bytes of the loader's own state in a buffer, and in a program's account.
@@ -11,15 +12,19 @@ const PROGRAM_STATE: u64 = 36;
 /// More than the rent of either.
 const LAMPORTS: u64 = 10_000_000;
 
-/// An ELF file of 296 bytes, whose program returns 0.
-fn elf() -> Vec<u8> {
-    sbpf::elf_v0(&[sbpf::set(0, 0), sbpf::EXIT])
+/// The smallest ELF file that these rules deploy. Its program returns 0.
+fn elf(rules: Rules) -> Vec<u8> {
+    let code = [sbpf::set(0, 0), sbpf::EXIT];
+    match rules {
+        Rules::V3_1 => sbpf::elf_v0(&code),
+        Rules::V4_4 => sbpf::elf(&code),
+    }
 }
 
 /// Deploys that file with one byte changed, by its number. Number 0 changes none. The last instruction fails in any
 /// case, so that nothing stays.
-pub(super) fn deployment(payer: &Pubkey, number: u64) -> Vec<Instruction> {
-    let mut file = elf();
+pub(super) fn deployment(payer: &Pubkey, rules: Rules, number: u64) -> Vec<Instruction> {
+    let mut file = elf(rules);
     let length = file.len() as u64;
     // Neighbouring numbers change distant bytes, and in each pass by another value.
     file[(number.wrapping_mul(7) % length) as usize] ^= number.div_ceil(length) as u8;
@@ -66,7 +71,7 @@ mod tests {
         let fails_at = |number| {
             let transaction = payments::signed(
                 &node.config.key,
-                &deployment(&node.identity(), number),
+                &deployment(&node.identity(), bank.rules(), number),
                 bank.last_blockhash(),
             );
             assert!(bincode::serialized_size(&transaction).is_ok_and(|size| size < 1_150));

@@ -19,6 +19,12 @@ pub enum FetchError {
     /// Nobody has a usable one.
     #[error("no node has a usable genesis: {0}; pass --genesis")]
     NoGenesis(String),
+    /// Its blocks would give other results here.
+    #[error(
+        "the genesis activates the feature gate {0}, which is not supported; create it without that gate, or use Agave \
+         for this cluster"
+    )]
+    Unimplemented(sundog_runtime::rules::UnimplementedGate),
     /// The state cannot be checked.
     #[error(
         "the peers offer a state from epoch {0}, which this node cannot verify; run `sundog light checkpoint --url \

@@ -18,7 +18,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::ip_echo;
-use sundog_runtime::GenesisConfig;
+use sundog_runtime::{GenesisConfig, rules::UnimplementedGate};
 use sundog_storage::{files, snapshots::own::OwnArchives, store::FjallStore};
 use sundog_types::Slot;
 
@@ -64,6 +64,11 @@ pub fn prepare(
     if FjallStore::is_at(ledger) {
         given.map_or(Ok(()), |given| rejoin::from_archive(&given, ledger, &genesis))?;
         return Ok(genesis);
+    }
+
+    // Only a new ledger is refused. A stored one must open, and replays as it was written.
+    if let Some(gate) = UnimplementedGate::in_genesis(&genesis).next() {
+        return Err(FetchError::Unimplemented(gate));
     }
 
     let entrypoints = settings.entrypoint_addresses();

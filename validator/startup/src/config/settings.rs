@@ -333,6 +333,9 @@ settings! {
     /// UDP addresses that get a copy of every shred that this node receives through Turbine from other leaders.
     #[arg(long = "shred-retransmit-receiver-address", visible_alias = "shred-retransmit-receiver-addresses", value_delimiter = ',')]
     shred_retransmit_receiver_addresses: Vec<String> as "HOST:PORT" = Vec::new();
+    /// Refuse these cheatcodes and `requestAirdrop` for as long as the node runs. `all` names every one.
+    #[arg(value_delimiter = ',')]
+    lock_cheatcodes: Vec<String> as "METHODS" = Vec::new();
     /// The format of the log: `text`, or `json` for one object on each line. Default: text.
     log_format: LogFormat as "FORMAT" = LogFormat::Text;
     /// Size in mebibytes at which the file of --log is rotated to FILE.1, or to the next number if another program has

@@ -136,6 +136,7 @@ mod tests {
             lamports: 5,
             data: vec![7; 100],
             owner: OWNER.parse().expect("an address"),
+            rent_epoch: 0,
             ..Account::default()
         }
     }

@@ -10,30 +10,57 @@ use serde::{
 use serde_json::{Value, json};
 use solana_account::Account;
 use solana_sdk_ids::{feature, native_loader, sysvar};
-use std::{collections::BTreeMap, fmt, path::Path};
-use sundog_runtime::genesis::MAX_GENESIS_BYTES;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::{Path, PathBuf},
+};
+use sundog_runtime::genesis::{MAX_GENESIS_BYTES, code_address};
 use sundog_types::Pubkey;
 
 const WRITE: &str = "write it with `sundog localnet export-snapshot FILE`";
 
 /// The accounts in a file, without those that every chain maintains itself.
 pub fn read(path: &Path) -> anyhow::Result<BTreeMap<Pubkey, Account>> {
-    // Base64 is a third longer than the data.
-    let bytes = read_bytes(path, MAX_GENESIS_BYTES as u64 / 3 * 4)?;
-    let accounts = parse(&bytes).map_err(|why| anyhow!("{} is not a valid snapshot: {why}", path.display()))?;
-    Ok(BTreeMap::from_iter(accounts))
+    Ok(BTreeMap::from_iter(read_entries(path)?.whole))
 }
 
-fn parse(bytes: &[u8]) -> Result<Vec<(Pubkey, Account)>, String> {
-    parse_json(bytes, WRITE).map(|Accounts(accounts)| accounts)
+/// The accounts that these files need and lack: their `null` entries, and the data accounts of their programs.
+pub fn missing_from(paths: &[PathBuf]) -> anyhow::Result<BTreeSet<Pubkey>> {
+    let mut needed = BTreeSet::new();
+    let mut present = BTreeSet::new();
+    for path in paths {
+        let Accounts { whole, null } = read_entries(path)?;
+        needed.extend(null);
+        for (address, account) in whole {
+            needed.extend(code_address(&account));
+            present.insert(address);
+        }
+    }
+    Ok(&needed - &present)
+}
+
+fn read_entries(path: &Path) -> anyhow::Result<Accounts> {
+    // Base64 is a third longer than the data.
+    let bytes = read_bytes(path, MAX_GENESIS_BYTES as u64 / 3 * 4)?;
+    parse(&bytes).map_err(|why| anyhow!("{} is not a valid snapshot: {why}", path.display()))
+}
+
+fn parse(bytes: &[u8]) -> Result<Accounts, String> {
+    parse_json(bytes, WRITE)
 }
 
 /// They are decoded one by one, because a whole file as a JSON value takes ten times its size.
-struct Accounts(Vec<(Pubkey, Account)>);
+#[derive(Default)]
+struct Accounts {
+    whole: Vec<(Pubkey, Account)>,
+    /// Surfpool fetches these from its source.
+    null: Vec<Pubkey>,
+}
 
 impl<'de> Deserialize<'de> for Accounts {
     fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
-        json.deserialize_map(Self(Vec::new()))
+        json.deserialize_map(Self::default())
     }
 }
 
@@ -68,6 +95,7 @@ impl<'de> Visitor<'de> for Accounts {
 impl Accounts {
     fn add(&mut self, address: Pubkey, mut entry: Value) -> Result<(), String> {
         if entry.is_null() {
+            self.null.push(address);
             return Ok(());
         }
         if let Some(data) = entry.get_mut("data").filter(|data| data.is_string()) {
@@ -76,7 +104,7 @@ impl Accounts {
         let incomplete = |_| format!("account {address} needs `lamports`, `owner`, `executable` and `data` in base64");
         let account = decode(entry).map_err(incomplete)?;
         if ![sysvar::ID, native_loader::ID, feature::ID].contains(&account.owner) {
-            self.0.push((address, account));
+            self.whole.push((address, account));
         }
         Ok(())
     }
@@ -106,7 +134,7 @@ mod tests {
             json!({"result": {"value": map}}).to_string(),
         ] {
             assert_eq!(
-                parse(text.as_bytes()).expect("a snapshot"),
+                parse(text.as_bytes()).expect("a snapshot").whole,
                 [(address, account.clone())]
             );
         }

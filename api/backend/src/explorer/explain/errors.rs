@@ -1,6 +1,6 @@
 //! Names a transaction's error. A custom error is only a number, whose meaning depends on the program that returned it.
 
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 use solana_transaction_error::TransactionError;
 use sundog_reports::queries::explanation::ExplainedError;
 use sundog_rpc::idl::stock::{self, named};

@@ -11,7 +11,7 @@ use solana_transaction_error::TransactionError;
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
 use sundog_reports::queries::explanation::{Balance, Call, ExplainedError, Explanation, TokenChange};
 use sundog_rpc::{chain::Simulation, idl::stock};
-use sundog_runtime::{Bank, bank::missing_syscalls};
+use sundog_runtime::{Bank, bank::failure_notes::failure_note};
 use sundog_types::{
     Pubkey,
     executed::{ExecutedTransaction, InnerInstruction, StatusMeta, TokenBalance},
@@ -115,7 +115,7 @@ fn explain_error(
         (_, Some((call, system_program::ID)), Some("ResultWithNegativeLamports")) => evidence.lamports(call),
         (_, Some((call, TOKEN | TOKEN_2022)), Some("InsufficientFunds")) => evidence.tokens(call),
         _ if let Some(note) = Simulation::note_in(logs) => Some(note.to_owned()),
-        _ => bank.and_then(|bank| missing_syscalls::behind_failure(bank, evidence.meta)),
+        _ => bank.and_then(|bank| failure_note(bank, evidence.meta)),
     };
     Some(ExplainedError {
         message: cause.or(named.message),
@@ -204,8 +204,8 @@ fn ui_amount(balance: &TokenBalance) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use solana_instruction::error::InstructionError;
     use solana_instruction::{AccountMeta, Instruction};
+    use solana_instruction_error::InstructionError;
     use solana_keypair::Keypair;
     use sundog_types::{
         Hash,

@@ -387,9 +387,7 @@ pub(in crate::methods) fn get_transactions_for_address(
     }
     let cursor = page.get(limit - 1).map(|last| last.signature.to_string());
     text.raw(r#"{"data":"#)?;
-    text.list(page, |text, record| {
-        write_entry(chain, &history, record, shape.as_ref(), text)
-    })?;
+    text.list(page, |text, record| write_entry(&history, record, shape.as_ref(), text))?;
     text.raw(r#","paginationToken":"#)?;
     text.json(&cursor)?;
     text.raw("}")
@@ -397,7 +395,6 @@ pub(in crate::methods) fn get_transactions_for_address(
 
 /// Writes a transaction in the given shape, or else its signature and status.
 fn write_entry(
-    chain: &dyn Chain,
     history: &HistoryReader<'_>,
     record: &AddressRecord,
     shape: Option<&Shape>,
@@ -409,7 +406,7 @@ fn write_entry(
     if let Some(shape) = shape {
         let found = history.transaction(&record.signature, Commitment::Processed)?;
         let found = found.ok_or_else(|| history.missing(record.slot))?;
-        text.fields(&encode_transaction(chain, &found.record, shape)?)?;
+        text.fields(&encode_transaction(&found.record, shape)?)?;
     } else {
         text.fields(&json!({
             "signature": record.signature.to_string(),

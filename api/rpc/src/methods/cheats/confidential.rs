@@ -82,6 +82,15 @@ fn decode<const N: usize>(name: &str, text: &str) -> Result<[u8; N], String> {
         .map_err(|_| format!("{name}: expected {N} bytes in base58 or base64"))
 }
 
+/// Reads a public key, which must be a point on the curve, or no client could encrypt to it.
+pub(super) fn elgamal_pubkey(name: &str, text: &str) -> Result<[u8; 32], RpcError> {
+    let bytes = decode(name, text).map_err(RpcError::invalid_params)?;
+    match ElGamalPubkey::try_from(&bytes[..]) {
+        Ok(_) => Ok(bytes),
+        Err(_) => Err(RpcError::invalid_params(format!("{name}: invalid ElGamal public key"))),
+    }
+}
+
 fn derive(signature: &str) -> Result<Value, String> {
     let signature: [u8; 64] = decode("signature", signature)?;
     if signature == [0; 64] {

@@ -10,6 +10,7 @@ pub(super) mod clone;
 pub(super) mod confidential;
 pub(crate) mod export;
 pub(super) mod idls;
+pub(super) mod mint;
 pub(super) mod profiles;
 pub(crate) mod signatures;
 pub(super) mod source;

@@ -18,6 +18,15 @@ use sundog_types::lock;
 const CONTROLS: [&str; 2] = ["surfnet_enableCheatcode", "surfnet_disableCheatcode"];
 /// Surfpool's cheatcodes that Sundog lacks. A list of cheatcodes may still name them.
 const UNSUPPORTED: [&str; 2] = ["surfnet_registerScenario", "surfnet_setSupply"];
+/// Surfpool can lock these too. Sundog never serves them.
+const SURFPOOL_ADMIN_METHODS: [&str; 5] = [
+    "exit",
+    "loadPlugin",
+    "reloadPlugin",
+    "snapshotSubscribe",
+    "unloadPlugin",
+];
+const AIRDROP: &str = "requestAirdrop";
 const UNKNOWN: &str = "Invalid cheatcode rpc method";
 
 /// The string `"all"`, or a list of methods.
@@ -49,16 +58,51 @@ fn find(name: &str) -> Result<&'static str, &'static str> {
 #[derive(Debug, Default)]
 pub(crate) struct Switches {
     disabled: Mutex<BTreeSet<&'static str>>,
+    locked: LockedMethods,
+}
+
+/// The methods of `--lock-cheatcodes`, which a node refuses for as long as it runs.
+#[derive(Clone, Debug, Default)]
+pub struct LockedMethods(BTreeSet<&'static str>);
+
+impl LockedMethods {
+    /// Reads a list of methods. `all` stands for every cheatcode and `requestAirdrop`.
+    ///
+    /// # Errors
+    /// If a name is no such method.
+    pub fn parse(names: &[String]) -> Result<Self, String> {
+        let mut locked = BTreeSet::new();
+        for name in names.iter().map(|name| name.trim()) {
+            let named = cheatcodes()
+                .chain([AIRDROP])
+                .filter(|method| name == "all" || name == *method);
+            let named = Vec::from_iter(named);
+            if named.is_empty() && !SURFPOOL_ADMIN_METHODS.contains(&name) {
+                return Err(format!(
+                    "--lock-cheatcodes cannot lock `{name}`; pass `all`, cheatcodes or {AIRDROP}"
+                ));
+            }
+            locked.extend(named);
+        }
+        Ok(Self(locked))
+    }
 }
 
 impl Switches {
+    pub(crate) fn new(locked: LockedMethods) -> Self {
+        Self {
+            locked,
+            ..Self::default()
+        }
+    }
+
     fn disabled(&self) -> MutexGuard<'_, BTreeSet<&'static str>> {
         lock(&self.disabled)
     }
 
     /// Refuses a method that is disabled.
     pub(crate) fn check(&self, method: &str) -> Result<(), RpcError> {
-        if is_cheatcode(method) && self.disabled().contains(method) {
+        if self.locked.0.contains(method) || is_cheatcode(method) && self.disabled().contains(method) {
             return Err(RpcError::invalid_request(format!(
                 "Cheatcode rpc method: {method} is currently disabled"
             )));
@@ -110,6 +154,9 @@ impl Switches {
             }
             Selection::Listed(names) => {
                 for name in &names {
+                    if self.locked.0.contains(name.as_str()) {
+                        return Err("Cheatcode is locked");
+                    }
                     if !changed.remove(find(name)?) {
                         return Err("Cheatcode isn't disabled");
                     }
@@ -191,5 +238,22 @@ mod tests {
         assert_eq!(allowed(&switches), [true, false, true, true]);
         assert_eq!(switches.disable(Selection::All("all".to_owned()), true), Ok(()));
         assert_eq!(allowed(&switches), [false, false, false, true]);
+    }
+
+    #[test]
+    fn nothing_enables_a_locked_method() {
+        let locking = |names: &[&str]| {
+            LockedMethods::parse(&Vec::from_iter(names.iter().map(ToString::to_string))).map(Switches::new)
+        };
+        let some = locking(&[PAUSE, "exit"]).expect("both can be locked");
+        assert_eq!(some.enable(listed(&[PAUSE])), Err("Cheatcode is locked"));
+        assert_eq!(some.enable(Selection::All("all".to_owned())), Ok(()));
+        assert_eq!(allowed(&some), [false, true, true, true]);
+        assert!(some.check(AIRDROP).is_ok());
+
+        let all = locking(&["all"]).expect("a valid list");
+        assert_eq!(allowed(&all), [false, false, false, true]);
+        assert!(all.check(AIRDROP).is_err() && all.check("sundog_activateFeature").is_err());
+        assert!(locking(&["getSlot"]).is_err_and(|why| why.contains("`getSlot`")));
     }
 }

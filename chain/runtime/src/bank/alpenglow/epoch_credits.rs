@@ -95,7 +95,7 @@ fn rewards_from_credits(state: &BankState, ended: u64, delegated: &Delegated) ->
         lamports: budget(state, ended).lamports,
         points: 0,
     };
-    let earned = reward_points::earned(state, |stake, vote| {
+    let earned = reward_points::earned(state, ended, |stake, vote| {
         share_of_credits(state, stake, vote, ended, delegated)
     });
     reward_points::divide(state, earned, pot, ended, |stake, earned, bps| {
@@ -103,8 +103,7 @@ fn rewards_from_credits(state: &BankState, ended: u64, delegated: &Delegated) ->
             return Some((0, 0));
         }
         let staker = earned.points * u128::from(WHOLE_BPS.saturating_sub(bps)) / u128::from(WHOLE_BPS);
-        let status = state.stakes.status(&stake.delegation, ended);
-        let is_delegated = status.effective > 0 || status.activating > 0;
+        let is_delegated = reward_points::is_delegated(state, &stake.delegation, ended);
         let is_due = earned.points > 0 || is_delegated && earned.credits != stake.credits_observed;
         is_due.then_some((staker as u64, (earned.points - staker) as u64))
     })

@@ -58,7 +58,7 @@ impl Calculated {
 }
 
 pub(in crate::bank) fn calculate_rewards(state: &BankState, ended: u64) -> Calculated {
-    let earned = earned(state, |stake, vote| earned_by(state, stake, vote));
+    let earned = earned(state, ended, |stake, vote| earned_by(state, stake, vote));
     let points = earned
         .iter()
         .filter_map(|(.., earned)| Some(earned.as_ref()?.points))
@@ -114,7 +114,11 @@ pub(in crate::bank) fn divide(
 }
 
 /// Applies `count` to each delegation whose vote account has new credits.
-pub(in crate::bank) fn earned(state: &BankState, count: impl Fn(&Stake, &VoteStateV4) -> Earned) -> Earnings {
+pub(in crate::bank) fn earned(
+    state: &BankState,
+    ended: u64,
+    count: impl Fn(&Stake, &VoteStateV4) -> Earned,
+) -> Earnings {
     let admitted = admission::admitted(state);
     let has_minimum = state.features.has(&gates::stake_minimum_delegation_for_rewards::ID);
     let minimum = if has_minimum { REWARDED_DELEGATION_MIN } else { 0 };
@@ -132,12 +136,21 @@ pub(in crate::bank) fn earned(state: &BankState, count: impl Fn(&Stake, &VoteSta
             count(stake, vote)
         })
     };
-    let stakes = state
-        .stakes
-        .delegations
-        .iter()
-        .filter(|(_, stake)| stake.delegation.stake >= minimum);
+
+    // Agave drops these from its cache (SIMD-0599), so not even their observed credits change.
+    let skips_inactive = state.features.has(&gates::remove_inactive_stakes::ID);
+    let is_considered = |delegation: &Delegation| {
+        delegation.stake >= minimum && (!skips_inactive || is_delegated(state, delegation, ended))
+    };
+    let stakes = state.stakes.delegations.iter();
+    let stakes = stakes.filter(|(_, stake)| is_considered(&stake.delegation));
     stakes.map(|(key, stake)| (*key, *stake, earned(stake))).collect()
+}
+
+/// Whether any of a delegation is effective or activating in an epoch.
+pub(in crate::bank) fn is_delegated(state: &BankState, delegation: &Delegation, epoch: u64) -> bool {
+    let status = state.stakes.status(delegation, epoch);
+    status.effective > 0 || status.activating > 0
 }
 
 fn earned_by(state: &BankState, stake: &Stake, vote: &VoteStateV4) -> Earned {
@@ -167,23 +180,26 @@ fn is_short_of_rent(state: &BankState, key: &Pubkey, delegation: &Delegation, en
     if !state.features.has(&gates::relax_post_exec_min_balance_check::ID) {
         return false;
     }
-    let status = state.stakes.status(delegation, ended);
     let account = state.account(key).unwrap_or_default();
     let available = account
         .lamports()
         .saturating_sub(state.rent_minimum(account.data().len()));
-    (status.effective > 0 || status.activating > 0) && available < delegation.stake
+    is_delegated(state, delegation, ended) && available < delegation.stake
 }
 
 /// The rates of inflation in this epoch.
 pub(in crate::bank) fn inflation_rate(state: &BankState) -> InflationRate {
+    state.parameters.inflation.rate(inflation_years(state))
+}
+
+/// For how long there has been inflation when this epoch begins.
+pub(in crate::bank) fn inflation_years(state: &BankState) -> f64 {
     let schedule = &state.parameters.epoch_schedule;
     let began =
         schedule.get_first_slot_in_epoch(schedule.get_epoch(state.features.inflation_since()).saturating_sub(1));
-    let years = state
+    state
         .slot_times
-        .years(began, schedule.get_first_slot_in_epoch(state.position.epoch));
-    state.parameters.inflation.rate(years)
+        .years(began, schedule.get_first_slot_in_epoch(state.position.epoch))
 }
 
 /// What is minted for an epoch at the present rate.

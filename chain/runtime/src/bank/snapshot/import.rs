@@ -177,6 +177,10 @@ impl Import {
         if let Some(gate) = own.consensus.unsupported(&own.state) {
             return Err(SnapshotError::Unsupported(gate));
         }
+        if let Some(gate) = own.search_unimplemented_gate() {
+            return Err(SnapshotError::Unimplemented(gate));
+        }
+
         // The hash is computed anew from what is there.
         own.set_hard_forks(hard_forks.clone());
         let found = own.hash();

@@ -66,6 +66,9 @@ pub enum SnapshotError {
     /// Its chain has activated a gate, by name, that Sundog cannot follow.
     #[error("the cluster has activated the feature gate {0}, which is not supported; use Agave for this cluster")]
     Unsupported(&'static str),
+    /// Its chain has activated a gate that its rules do not know.
+    #[error("the cluster has activated the feature gate {0}, which is not supported; use Agave for this cluster")]
+    Unimplemented(crate::rules::UnimplementedGate),
     /// What came with the accounts contradicts them.
     #[error("{0} does not match the accounts")]
     Claim(&'static str),

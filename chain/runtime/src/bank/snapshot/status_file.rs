@@ -5,7 +5,7 @@
 
 use super::SnapshotError;
 use crate::status_cache::{Earlier, KEY_BYTES, KeyPart, Landed, OFFSET_MAX, Status, part_of};
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 use solana_transaction_error::TransactionError;
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_types::{Hash, read::Reader};

@@ -8,7 +8,6 @@ use crate::{
 };
 use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
-use solana_vote_interface::{instruction::tower_sync, state::TowerSync};
 use std::time::Duration;
 use sundog_cheats::{Cheat, Destination, Payload, Refusal, gate_schedule::GateTiming};
 
@@ -16,7 +15,7 @@ const EPOCH_SLOTS: u64 = 64;
 const MEMO: Pubkey = Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr");
 /// The probe has a program for each.
 const SYSCALLS: [&str; 4] = [
-    "sol_sha512",
+    "sol_big_mod_exp",
     "sol_blake3",
     "sol_remaining_compute_units",
     "sol_get_last_restart_slot",
@@ -34,7 +33,7 @@ fn open_with_rent(gate: Pubkey, has_gate: bool, lamports_per_byte: Option<u64>) 
     genesis.hashes_per_tick = Some(1_000);
     genesis.brought.insert(
         authority().pubkey(),
-        solana_account::Account::new(SOL, 0, &Pubkey::default()),
+        solana_account::Account::empty(SOL, &Pubkey::default()),
     );
     genesis
         .brought
@@ -89,8 +88,8 @@ fn probe(bank: &mut Bank) -> Vec<String> {
     many_accounts
         .accounts
         .extend((100..200).map(|number| AccountMeta::new_readonly(address(number), false)));
-    let tower = TowerSync::new_from_slots(vec![bank.parent_slot().get()], bank.parent_hash(), None);
-    let vote = tower_sync(&address(3), &address(3), tower);
+    let parent = bank.parent_slot().get();
+    let vote = VoteOnWire::consecutive(address(3), parent..=parent, bank.parent_hash()).instruction(address(3));
 
     let mut instructions = vec![vote, transfer(&FAUCET, &TARGET, 100_000), many_accounts, call(MEMO)];
     instructions.extend((60..).take(SYSCALLS.len()).map(|number| call(address(number))));
@@ -155,7 +154,7 @@ fn gates_with_visible_effects_give_the_results_of_a_chain_that_always_had_them()
     let visible = [
         "reduce_slot_time_to_200ms",
         "set_lamports_per_byte_to_696",
-        "enable_sha512_syscall",
+        "enable_big_mod_exp_syscall",
         "increase_tx_account_lock_limit",
         "disable_sbpf_v0_execution",
         "raise_block_limits_to_100m",

@@ -526,7 +526,7 @@ fn an_epochs_stakes_name_the_voter_that_is_authorised_in_it() {
 fn work_that_is_done_ahead_changes_no_result_and_no_other_fork() {
     let root = start(&localnet(8_192));
     root.squash();
-    let account = |lamports| solana_account::AccountSharedData::new(lamports, 0, &address(60));
+    let account = |lamports| solana_account::AccountSharedData::empty(lamports, &address(60));
     let with = |parent: &Arc<Bank>, number: u8| {
         let mut child = next(parent);
         child.state.store(address(number), account(number.into()));

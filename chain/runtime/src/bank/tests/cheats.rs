@@ -1,7 +1,7 @@
 //! Cheats in banks.
 
 use super::{rules::v3_program, *};
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_stake_interface::{
@@ -10,7 +10,6 @@ use solana_stake_interface::{
 };
 use solana_system_interface::instruction::transfer;
 use solana_transaction_error::TransactionError;
-use solana_vote_interface::{instruction::tower_sync, state::TowerSync};
 use sundog_cheats::{AccountChange, Cheat, Destination, PROGRAM, Payload};
 
 pub(super) const TARGET: Pubkey = address(50);
@@ -25,7 +24,7 @@ fn open(names_authority: bool) -> Bank {
     let mut genesis = localnet(64);
     genesis.brought.insert(
         authority().pubkey(),
-        solana_account::Account::new(SOL, 0, &Pubkey::default()),
+        solana_account::Account::empty(SOL, &Pubkey::default()),
     );
     genesis
         .brought
@@ -170,11 +169,8 @@ fn an_account_that_a_transaction_closed_is_not_imported() {
 fn after_time_travel_votes_keep_the_ledgers_epoch_and_a_restart_keeps_the_clock() {
     let mut bank = a_year_later(open(true));
     assert_eq!((bank.clock().slot, bank.slot().get()), (78_840_002, 2));
-    let tower = TowerSync::new_from_slot(bank.parent_slot().get(), bank.parent_hash());
-    assert_eq!(
-        status(&mut bank, &[tower_sync(&address(3), &address(3), tower)]),
-        Ok(())
-    );
+    let vote = vote_for_parent(&bank);
+    assert_eq!(status(&mut bank, &[vote]), Ok(()));
     assert_eq!(bank.authorized_voter(&address(3)), Some(address(3)));
 
     let bank = finish(bank);
@@ -198,13 +194,9 @@ fn after_time_travel_a_program_closed_beside_a_vote_fails_in_any_batching() {
         let accounts = [(data, false), (FAUCET, true), (FAUCET, true), (TARGET, false)];
         let accounts = accounts.map(|(key, signs)| AccountMeta::new(key, signs)).to_vec();
         let close = Instruction::new_with_bincode(solana_sdk_ids::bpf_loader_upgradeable::ID, &5_u32, accounts);
-        let tower = TowerSync::new_from_slot(bank.parent_slot().get(), bank.parent_hash());
-        let block = [
-            close,
-            tower_sync(&address(3), &address(3), tower),
-            Instruction::new_with_bytes(TARGET, &[], vec![]),
-        ]
-        .map(|instruction| unsigned(&[instruction], &FAUCET, bank.last_blockhash()));
+        let vote = vote_for_parent(&bank);
+        let block = [close, vote, Instruction::new_with_bytes(TARGET, &[], vec![])]
+            .map(|instruction| unsigned(&[instruction], &FAUCET, bank.last_blockhash()));
         let executed: Vec<_> = block
             .chunks(batch)
             .flat_map(|batch| bank.commit(bank.execute(batch)))

@@ -150,3 +150,34 @@ fn a_delegation_is_cut_to_what_its_account_holds_above_the_rent() {
     };
     assert_eq!([cut_to(5), cut_to(0)], [(5, u64::MAX), (0, 0)]);
 }
+
+#[test]
+fn a_stake_that_has_cooled_down_no_longer_observes_credits() {
+    let observed = |has_gate: bool| {
+        let mut genesis = localnet(EPOCH);
+        genesis.validators.push(GenesisValidator {
+            stake: address(14),
+            ..validator(address(12), OTHER_VOTE)
+        });
+        genesis.inflation = Inflation::FULL;
+        genesis
+            .deactivated
+            .extend((!has_gate).then_some(crate::rules::gates::remove_inactive_stakes::ID));
+        let mut bank = next(&start_under(&keyed(Rules::V4_4, &genesis), &genesis));
+
+        // It was never active, and it has seen more credits than its vote account has, which used to reset them.
+        let mut account = bank.account(&STAKE).unwrap();
+        let (activation_at, credits_at) = (164, 188);
+        account.data_as_mut_slice()[activation_at..activation_at + 16].fill(0);
+        account.data_as_mut_slice()[credits_at..credits_at + 8].copy_from_slice(&999_u64.to_le_bytes());
+        bank.state.store(address(41), account);
+
+        let bank = after(after(next_epoch(bank)));
+        u64::from_le_bytes(
+            *bank.account(&address(41)).unwrap().data()[credits_at..]
+                .first_chunk()
+                .unwrap(),
+        )
+    };
+    assert_eq!([observed(false), observed(true)], [100, 999]);
+}

@@ -10,6 +10,7 @@ mod misc;
 mod order;
 mod preflight;
 mod readers;
+mod recent_gates;
 mod rules;
 mod searches;
 mod settings;
@@ -36,6 +37,7 @@ use sundog_types::{
     HardForks, Pubkey, Signature, Slot,
     executed::StatusMeta,
     store::{Batch, Space, Store, StoreError, Tenants, Write},
+    vote::VoteOnWire,
 };
 
 type Pairs = BTreeMap<(Space, Vec<u8>), bytes::Bytes>;
@@ -178,6 +180,11 @@ pub(super) fn finish(mut bank: Bank) -> Arc<Bank> {
 
 pub(super) fn next(parent: &Arc<Bank>) -> Bank {
     Bank::child(parent, parent.slot().next(), NODE)
+}
+
+/// The first validator's vote for a bank's parent, after votes for all slots before it. Those must be fewer than 31.
+fn vote_for_parent(bank: &Bank) -> Instruction {
+    VoteOnWire::consecutive(address(3), 0..=bank.parent_slot().get(), bank.parent_hash()).instruction(address(3))
 }
 
 pub(super) fn unsigned(instructions: &[Instruction], payer: &Pubkey, blockhash: Hash) -> VersionedTransaction {

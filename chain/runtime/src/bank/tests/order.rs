@@ -8,7 +8,7 @@ use crate::{
 };
 use solana_account::Account;
 use solana_address_lookup_table_interface::state::{AddressLookupTable, LookupTableMeta};
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 use solana_message::{AddressLookupTableAccount, v0};
 use solana_nonce::{
     state::{DurableNonce, State},
@@ -27,7 +27,7 @@ const OTHER: Pubkey = address(51);
 fn account(owner: Pubkey, data: Vec<u8>) -> Account {
     Account {
         data,
-        ..Account::new(10 * SOL, 0, &owner)
+        ..Account::empty(10 * SOL, &owner)
     }
 }
 
@@ -318,7 +318,11 @@ fn an_upgrade_in_another_version_of_a_block_does_not_reach_this_one() {
     let written = [data.0, PROGRAM, OTHER, PAYERS[0]].map(|key| AccountMeta::new(key, key == PAYERS[0]));
     let read = [sysvar::rent::ID, sysvar::clock::ID, PAYERS[0]].map(|key| AccountMeta::new_readonly(key, false));
     let upgrade = Instruction::new_with_bincode(bpf_loader_upgradeable::ID, &3_u32, [&written[..], &read].concat());
-    let genesis = genesis_with([program, data, (OTHER, account(bpf_loader_upgradeable::ID, buffer))]);
+    let mut genesis = genesis_with([program, data, (OTHER, account(bpf_loader_upgradeable::ID, buffer))]);
+    // Only SBPF v0 runs under both rules.
+    genesis
+        .deactivated
+        .insert(crate::rules::gates::disable_sbpf_v0_v1_v2_deployment::ID);
 
     for rules in BOTH_RULES {
         let parent = chain(rules, &genesis);

@@ -10,7 +10,7 @@ const SOL: u64 = 1_000_000_000;
 fn funded_bank() -> Bank {
     let mut bank = next(&start(&localnet(8_192)));
     for number in 100..104 {
-        let account = solana_account::AccountSharedData::new(10 * SOL, 0, &system_program::ID);
+        let account = solana_account::AccountSharedData::empty(10 * SOL, &system_program::ID);
         bank.state.store_minted(address(number), account);
     }
     bank

@@ -111,7 +111,7 @@ fn new_chain(undo_bytes: usize) -> (Arc<Interrupted>, Arc<Bank>) {
         .extend(program_accounts(PROGRAM, &v3_program(1), Some(FAUCET)));
     let buffer = Account {
         data: [&[1, 0, 0, 0, 1][..], FAUCET.as_ref(), &v3_program(2)].concat(),
-        ..Account::new(1_000_000_000, 0, &bpf_loader_upgradeable::ID)
+        ..Account::empty(1_000_000_000, &bpf_loader_upgradeable::ID)
     };
     genesis.brought.insert(BUFFER, buffer);
     let config = genesis.build(&keyed(Rules::V4_4, &genesis)).unwrap();
@@ -138,7 +138,7 @@ fn holding(owner: &Pubkey, amount: u64) -> AccountSharedData {
     data.resize(165, 0);
     let account = Account {
         data,
-        ..Account::new(1, 0, &TOKEN_PROGRAMS[0])
+        ..Account::empty(1, &TOKEN_PROGRAMS[0])
     };
     account.into()
 }

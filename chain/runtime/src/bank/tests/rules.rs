@@ -6,7 +6,7 @@ use crate::{
     rules::gates,
 };
 use solana_account::Account;
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 use solana_message::v1::{self, TransactionConfig};
 use solana_sdk_ids::{bpf_loader_upgradeable, feature, system_program};
 use solana_system_interface::instruction::transfer;

@@ -3,10 +3,9 @@
 use super::*;
 use crate::genesis::ChainSettings;
 use solana_account::Account;
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 use solana_sdk_ids::compute_budget;
 use solana_system_interface::instruction as system;
-use solana_vote_interface::{instruction::tower_sync, state::TowerSync};
 
 const MEMO: Pubkey = Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr");
 const CREATED: i64 = 1_700_000_000;
@@ -41,14 +40,10 @@ fn execute(parent: &Arc<Bank>, instructions: &[Instruction]) -> StatusMeta {
 
 /// A block with a successful vote for its parent.
 fn with_vote(parent: &Arc<Bank>, timestamp: i64) -> Arc<Bank> {
-    let mut tower = TowerSync::from(vec![(parent.slot().get(), 1)]);
-    tower.hash = parent.hash();
+    let slot = parent.slot().get();
+    let mut tower = VoteOnWire::consecutive(address(3), slot..=slot, parent.hash());
     tower.timestamp = Some(timestamp);
-    let vote = unsigned(
-        &[tower_sync(&address(3), &address(3), tower)],
-        &NODE,
-        parent.last_blockhash(),
-    );
+    let vote = unsigned(&[tower.instruction(address(3))], &NODE, parent.last_blockhash());
     let mut bank = next(parent);
     assert_eq!(run(&mut bank, vote).expect("it lands").status, Ok(()));
     finish(bank)

@@ -7,7 +7,7 @@ use crate::{
     svm::syscalls::{GATED, hash_of},
 };
 use solana_account::Account;
-use solana_instruction::error::InstructionError;
+use solana_instruction_error::InstructionError;
 
 const PROGRAM: Pubkey = address(50);
 const MEMO: Pubkey = Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr");
@@ -51,10 +51,9 @@ fn a_v3_programs_missing_syscall_is_named_with_its_cause() {
     let unknown = format!("with the hash {:#010x}", hash_of("sol_future"));
     for (syscall, said) in [
         (
-            "sol_sha512",
-            "sol_sha512, which needs a new chain with --activate-feature enable_sha512_syscall",
+            "sol_big_mod_exp",
+            "sol_big_mod_exp, which needs a new chain with --activate-feature enable_big_mod_exp_syscall",
         ),
-        ("sol_big_mod_exp", "sol_big_mod_exp, which Sundog does not support"),
         (
             "sol_invoke_signed_v2",
             "sol_invoke_signed_v2, which Sundog does not support",
@@ -97,7 +96,7 @@ fn each_gate_that_a_message_recommends_adds_its_syscall() {
     for (syscall, name) in GATED {
         let gate = Rules::V4_4.gates().iter().find(|gate| gate.name == name).expect(name);
         let said = in_genesis(&v3(&[call(syscall)]), &|id| [Rules::MARKER, gate.id].contains(id)).concat();
-        assert!(said.is_empty() || syscall == "sol_big_mod_exp", "{said}");
+        assert!(said.is_empty(), "{said}");
     }
 }
 
@@ -113,7 +112,10 @@ fn p256_is_named_although_it_has_no_syscall_of_its_own() {
 
 #[test]
 fn another_failure_is_not_blamed_on_a_syscall_that_was_never_reached() {
-    assert_eq!(diagnose(Rules::V4_4, v3(&[call("abort"), call("sol_sha512")])), None);
+    assert_eq!(
+        diagnose(Rules::V4_4, v3(&[call("abort"), call("sol_big_mod_exp")])),
+        None
+    );
 }
 
 #[test]

@@ -4,7 +4,6 @@ use super::{cheats::*, rules::v3_program, *};
 use solana_address_lookup_table_interface::instruction as tables;
 use solana_message::{AddressLoader as _, v0::MessageAddressTableLookup};
 use solana_signer::Signer as _;
-use solana_vote_interface::{instruction::tower_sync, state::TowerSync};
 use sundog_cheats::{Cheat, Destination, Refusal};
 
 /// The second block of a new chain with cheatcodes.
@@ -12,7 +11,7 @@ pub(super) fn open() -> Bank {
     let mut genesis = localnet(64);
     genesis.brought.insert(
         authority().pubkey(),
-        solana_account::Account::new(SOL, 0, &Pubkey::default()),
+        solana_account::Account::empty(SOL, &Pubkey::default()),
     );
     genesis
         .brought
@@ -35,8 +34,8 @@ fn slots(hashes: Vec<(u64, Hash)>) -> Vec<u64> {
 }
 
 fn assert_votes(bank: &mut Bank) {
-    let tower = TowerSync::new_from_slot(bank.parent_slot().get(), bank.parent_hash());
-    assert_eq!(status(bank, &[tower_sync(&address(3), &address(3), tower)]), Ok(()));
+    let vote = vote_for_parent(bank);
+    assert_eq!(status(bank, &[vote]), Ok(()));
 }
 
 #[test]

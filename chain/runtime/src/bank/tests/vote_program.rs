@@ -20,7 +20,7 @@ fn state(bank: &Bank, vote_account: &Pubkey) -> Value {
 }
 
 fn result(status: &Result<(), solana_transaction_error::TransactionError>) -> String {
-    use solana_instruction::error::InstructionError;
+    use solana_instruction_error::InstructionError;
     use solana_transaction_error::TransactionError;
     match status {
         Ok(()) => "ok".to_owned(),

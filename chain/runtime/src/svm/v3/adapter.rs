@@ -1,16 +1,18 @@
 //! Lends transactions and accounts to the SVM.
 //!
-//! The SVM is that of Agave 3.1.12, and speaks in the types of older SDK crates. Addresses, hashes and errors are the
-//! same types there; messages, accounts and rent are not. Data of accounts is shared, not copied.
+//! The SVM is that of Agave 3.1.12, and uses the types of older SDK crates. Addresses and hashes are the same types
+//! there; messages, accounts, errors, fees and rent are not. Data of accounts is shared, not copied.
 
 use crate::svm::TransactionView;
-use solana_account::{AccountSharedData, ReadableAccount};
+use solana_account::{Account, AccountSharedData, ReadableAccount};
+use solana_fee_structure::FeeDetails;
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_rent::Rent;
 use solana_svm_transaction::{
     svm_message::{SVMMessage as _, SVMStaticMessage as _},
-    svm_transaction::SVMTransaction as _,
+    svm_transaction::SVMStaticTransaction as _,
 };
+use solana_transaction_error::TransactionError;
 use sundog_types::{Hash, Pubkey, Signature};
 use v3_account::ReadableAccount as _;
 use v3_message::{AccountKeys, v0::LoadedAddresses};
@@ -32,19 +34,36 @@ pub(super) fn lend(account: &AccountSharedData) -> v3_account::AccountSharedData
 
 /// An account that the SVM returns.
 pub(super) fn take_back(account: &v3_account::AccountSharedData) -> AccountSharedData {
-    AccountSharedData::create_from_existing_shared_data(
-        account.lamports(),
-        account.data_clone(),
-        *account.owner(),
-        account.executable(),
-        account.rent_epoch(),
-    )
+    let (lamports, owner, executable) = (account.lamports(), account.owner(), account.executable());
+    if account.rent_epoch() == u64::MAX {
+        return AccountSharedData::new_with_shared_data(lamports, account.data_clone(), owner, executable);
+    }
+
+    // Only a copy can keep another rent epoch.
+    AccountSharedData::from(Account {
+        lamports,
+        data: account.data().to_vec(),
+        owner: *owner,
+        executable,
+        rent_epoch: account.rent_epoch(),
+    })
 }
 
 /// The rent parameters as the SVM takes them.
 pub(super) fn lend_rent(rent: &Rent) -> v3_rent::Rent {
     let encoded = bincode::serialize(rent).expect("plain numbers always encode");
     bincode::deserialize(&encoded).expect("rent has three numbers in every version")
+}
+
+/// A fee as the SVM takes it.
+pub(super) fn lend_fees(fees: FeeDetails) -> v3_fee_structure::FeeDetails {
+    v3_fee_structure::FeeDetails::new(fees.transaction_fee(), fees.prioritization_fee())
+}
+
+/// An error that the SVM returns.
+pub(super) fn error(error: v3_transaction_error::TransactionError) -> TransactionError {
+    let encoded = bincode::serialize(&error).expect("an error always encodes");
+    bincode::deserialize(&encoded).expect("later versions only append variants")
 }
 
 /// An instruction as the SVM reads it.

@@ -132,7 +132,7 @@ impl Engine for Release {
         let called = instructions
             .iter()
             .map(|called| (program(called), adapter::instruction(called)));
-        let limits = process_compute_budget_instructions(called, &self.set)?;
+        let limits = process_compute_budget_instructions(called, &self.set).map_err(adapter::error)?;
         Ok(Budget {
             units: limits.compute_unit_limit,
             unit_price: limits.compute_unit_price,

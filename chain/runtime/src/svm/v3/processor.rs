@@ -11,6 +11,7 @@ use crate::svm::{
     forks::Forks,
 };
 use solana_account::AccountSharedData;
+use solana_fee_structure::FeeDetails;
 use solana_precompile_error::PrecompileError;
 use solana_transaction_error::TransactionError;
 use std::sync::{Arc, RwLock, RwLockWriteGuard};
@@ -71,7 +72,7 @@ impl BankProcessor {
                 ..self.release.budget
             },
             loaded_accounts_data_size_limit: checked.budget.loaded_bytes.try_into().expect("a limit of 0 is refused"),
-            fee_details: checked.fees,
+            fee_details: adapter::lend_fees(checked.fees),
         };
         CheckedTransactionDetails::new(checked.nonce, limits)
     }
@@ -152,7 +153,7 @@ impl Processor for BankProcessor {
             .into_iter()
             .map(|result| (result, balances.next().unwrap_or_default()));
         results
-            .map(|(result, balances)| Ok(processed(result?, balances)))
+            .map(|(result, balances)| Ok(processed(result.map_err(adapter::error)?, balances)))
             .collect()
     }
 }
@@ -181,8 +182,9 @@ fn balances(lamports: Vec<Vec<u64>>, tokens: Vec<Vec<SvmTokenInfo>>) -> impl Ite
 }
 
 fn processed(result: ProcessedTransaction, (before, after): (Balances, Balances)) -> Processed {
-    let status = result.status();
+    let status = result.status().map_err(adapter::error);
     let fees = result.fee_details();
+    let fees = FeeDetails::new(fees.transaction_fee(), fees.prioritization_fee());
     let units = result.executed_units();
     let loaded_bytes = result.loaded_accounts_data_size();
     let (accounts, execution) = match result {

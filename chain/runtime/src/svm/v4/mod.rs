@@ -1,6 +1,6 @@
-//! The SVM of Agave 4.2.2, which executes as Agave 4.4 does under every gate that Sundog supports.
+//! The SVM of Agave 4.4.0.
 
-mod heaps;
+mod closed_programs;
 mod processor;
 pub(super) mod tracer;
 
@@ -189,7 +189,6 @@ impl Engine for Release {
             false,
             &Pubkey::default(),
             loader,
-            elf.len(),
             elf,
             slot,
         )

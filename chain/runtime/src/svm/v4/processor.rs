@@ -43,11 +43,9 @@ impl BankProcessor {
         svm.program_runtime_environment = release.runtime.clone();
         let processor = Self { release, svm };
         processor.cache().set_fork_graph(Arc::downgrade(forks));
-        for (id, name, register, _) in processor.release.active_builtins() {
+        for (id, _, register, _) in processor.release.active_builtins() {
             let register = processor.release.wrapper.unwrap_or(register);
-            processor
-                .svm
-                .add_builtin(id, ProgramCacheEntry::new_builtin(0, name.len(), register));
+            processor.svm.add_builtin(id, ProgramCacheEntry::new_builtin(register));
         }
         processor
     }
@@ -125,22 +123,19 @@ impl Processor for BankProcessor {
                 .settings
                 .log_messages_bytes_limit
                 .map(|bytes| bytes as usize),
+            drop_noop_transactions: !environment.is_replay,
             ..TransactionProcessingConfig::default()
         };
-        checks
-            .iter()
-            .map(|checked| checked.budget.heap_bytes)
-            .max()
-            .into_iter()
-            .for_each(super::heaps::resize);
         let checks = checks.iter().map(|checked| Ok(self.details(checked))).collect();
         let callback = Callback {
             source,
             features: Some(environment.features),
         };
-        let output =
+        let mut output =
             self.svm
                 .load_and_execute_sanitized_transactions(&callback, transactions, checks, &shared, &config);
+        super::closed_programs::unify_logs(&mut output.processing_results);
+
         let (before, after, tokens_before, tokens_after) = output
             .balance_collector
             .map(|collector| collector.into_vecs())
@@ -186,6 +181,7 @@ fn processed(result: ProcessedTransaction, (before, after): (Balances, Balances)
     let loaded_bytes = result.loaded_accounts_data_size();
     let (accounts, execution) = match result {
         ProcessedTransaction::FeesOnly(unloaded) => (unloaded.rollback_accounts.iter().cloned().collect(), None),
+        ProcessedTransaction::NoOp(_) => (Vec::new(), None),
         ProcessedTransaction::Executed(executed) => {
             let (accounts, execution) = execution(*executed);
             (accounts, Some(execution))
@@ -255,8 +251,8 @@ impl Callback<'_> {
 }
 
 impl TransactionProcessingCallback for Callback<'_> {
-    fn get_account_shared_data(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)> {
-        self.source.account(key)
+    fn get_account_shared_data(&self, key: &Pubkey) -> Option<AccountSharedData> {
+        self.source.account(key).map(|(account, _)| account)
     }
 }
 

@@ -112,6 +112,18 @@ fn accounts() -> Vec<Case> {
             })?;
             Ok(cost)
         }),
+        Case::new("surfnet_setMint", "", |session, method| {
+            let mint = session.workload.address("mint", 0).to_string();
+            let cost = write(
+                session,
+                method,
+                &|_, number| json!([mint, {"decimals": 6, "supply": number}]),
+            )?;
+
+            let supply = session.call("getTokenSupply", &json!([mint, {"commitment": "confirmed"}]))?;
+            check(&supply, &|supply| supply["value"]["decimals"] == 6)?;
+            Ok(cost)
+        }),
         Case::new("surfnet_resetAccount", "", |session, method| {
             session.call(SET_ACCOUNT, &funded(&session.workload, "reset", 1))?;
             let cost = write(session, method, &|chain, number| {

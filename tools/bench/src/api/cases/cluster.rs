@@ -43,6 +43,10 @@ fn epochs() -> Vec<Case> {
         Case::bare("getEpochInfo", |result| result["absoluteSlot"].is_u64()),
         Case::bare("getEpochSchedule", |result| result["slotsPerEpoch"].is_u64()),
         Case::bare("getSlotLeader", Value::is_string),
+        Case::new("getVatActiveSetRankMap", "", |session, method| {
+            let slot = session.call("getSlot", &json!([]))?;
+            session.repeat(method, &json!([slot]), &|result| result["context"].is_object())
+        }),
         Case::new("getSlotLeaders", "1,000", |session, method| {
             let slot = session.call("getSlot", &json!([]))?;
             session.repeat(method, &json!([slot, 1_000]), &|result| length(result) == 1_000)

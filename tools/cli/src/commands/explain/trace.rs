@@ -1,7 +1,8 @@
 //! A traced transaction as text: where it failed, where another execution diverged, and its profile.
 
 use sundog_debug::report::{
-    CostKind, Divergence, Failure, FailureKind, FunctionCost, Locator, Place, Profile, Report, Source, StackFrame,
+    CostKind, Divergence, FailingGate, Failure, FailureKind, FunctionCost, Locator, Place, Profile, Report, Source,
+    StackFrame,
 };
 
 /// The most functions in the table. One more row sums up the rest.
@@ -15,6 +16,7 @@ pub(super) fn lines(report: &Report) -> Vec<String> {
         paragraphs.push(headline(failure, report));
         paragraphs.push(stack(&failure.place.stack, report));
     }
+    paragraphs.extend(report.gates.iter().map(failing_gate));
     paragraphs.extend(report.divergence.iter().map(|found| divergence(found, report)));
     paragraphs.extend(report.profile.iter().map(profile));
 
@@ -48,6 +50,14 @@ pub(super) fn warnings(report: &Report) -> Vec<String> {
         .iter()
         .map(|mismatch| format!("warning: {mismatch}"))
         .collect()
+}
+
+fn failing_gate(FailingGate { name, fix, flag }: &FailingGate) -> Vec<String> {
+    vec![
+        format!("it fails because of the feature gate {name}, which mainnet has too"),
+        format!("  to fix it, {fix}"),
+        format!("  to run it unchanged, create the chain with {flag}"),
+    ]
 }
 
 /// How and where a transaction failed.

@@ -1,6 +1,7 @@
 //! The flags of `surfpool start`, and the flags of `sundog localnet` that do the same.
 
 use super::{database::Database, ignored};
+use anyhow::bail;
 use clap::Args;
 use solana_address::Address;
 use std::{
@@ -16,6 +17,7 @@ use sundog_runtime::{
     genesis::ALPENGLOW_GATE,
     rules::{Support, slot_time_gates},
 };
+use sundog_storage::account_files::snapshot;
 use sundog_terminal::invocation::meant;
 
 /// Surfpool's default slot, in milliseconds.
@@ -84,6 +86,12 @@ pub(crate) struct Start {
     /// Load the accounts in this file. Can be repeated.
     #[arg(long, value_name = "FILE")]
     snapshot: Vec<String>,
+    /// Fail unless the fork's source has each account that the snapshots list as `null`, and the program data they lack.
+    #[arg(long, requires = "snapshot")]
+    strict_snapshot: bool,
+    /// Refuse these cheatcodes and `requestAirdrop`, or all of them, for as long as the localnet runs.
+    #[arg(long, value_name = "METHODS", num_args = 0..=1, require_equals = true, default_missing_value = "all")]
+    lock_cheatcodes: Option<String>,
     /// Do not load the workspace's programs.
     #[arg(long)]
     no_deploy: bool,
@@ -171,12 +179,21 @@ impl Start {
         });
         line.flags
             .extend(self.snapshot.iter().map(|file| format!("--snapshot={file}")));
+        if self.strict_snapshot {
+            self.add_missing_accounts(&mut line.flags)?;
+        }
+        match &self.lock_cheatcodes {
+            Some(methods) => line.flags.push(format!("--lock-cheatcodes={methods}")),
+            None => line
+                .flags
+                .extend(kept.is_some().then(|| "--forget=lock-cheatcodes".to_owned())),
+        }
         self.add_airdrops(&mut line);
         let mut without_effect = self.without_effect();
         without_effect.extend(self.add_features(&mut line.flags));
         let workspace = Workspace::read(root)?;
         // A chain that resumes has its old programs in its genesis, so only watching brings it the current builds.
-        let may_resume = kept.is_some() && workspace.is_some();
+        let may_resume = kept.is_some() && workspace.is_some() && self.lock_cheatcodes.is_none();
         if (self.watch || may_resume) && !self.no_deploy {
             let directory = self.artifacts_path.as_ref().map(|path| format!("={}", path.display()));
             line.flags.push(format!("--watch{}", directory.unwrap_or_default()));
@@ -273,6 +290,24 @@ impl Start {
                 .filter(|(_, is_set)| *is_set)
                 .map(|(flag, _)| flag.to_owned()),
         );
+    }
+
+    /// Clones what the snapshots lack, so that the start fails if the source lacks it too. A fork would fetch it later.
+    fn add_missing_accounts(&self, flags: &mut Vec<String>) -> anyhow::Result<()> {
+        let files = Vec::from_iter(self.snapshot.iter().map(|file| meant(Path::new(file))));
+        let missing = snapshot::missing_from(&files)?;
+        let Some(first) = missing.first() else {
+            return Ok(());
+        };
+        let Some(url) = self.source() else {
+            bail!(
+                "--strict-snapshot: the snapshots lack account {first}; add it to one, or omit --offline to fetch it"
+            );
+        };
+
+        flags.push(format!("--url={url}"));
+        flags.extend(missing.iter().map(|address| format!("--clone-with-data={address}")));
+        Ok(())
     }
 
     /// Like Surfpool, it skips a recipient that it cannot read.

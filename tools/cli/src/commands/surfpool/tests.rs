@@ -145,7 +145,7 @@ const ALL_FLAGS: [&str; 2] = [
     --studio-port 9003 --offline --disable-instruction-profiling --log-level debug --log-path logs --max-profiles 9 \
     --log-bytes-limit 0 --daemon --ci --legacy-anchor-compatibility --feature a --disable-feature b --features-all \
     --runbook-input a.json --db a.sqlite --surfnet-id a --snapshot a.json --skip-signature-verification \
-    --skip-blockhash-check --artifacts-path out",
+    --skip-blockhash-check --artifacts-path out --lock-cheatcodes=exit",
     "-m txtx.yml -p 9001 -w 9002 -o 127.0.0.1 -t 100 -b clock -n testnet -r a -y -a WALLET -q 1000000000 -k a.json \
     -g a.json -d :memory: -s 9003 -l warn -c 9 -f a -i a.json",
 ];
@@ -301,4 +301,21 @@ fn a_suite_extends_its_bases_replaces_the_workspaces_accounts_and_clones_only_wh
     );
     assert!(suite("tests/loop.toml").is_err_and(|why| why.contains("cycle")));
     assert!(suite("tests/broken.toml").is_err_and(|why| why.contains("line 2") && !why.contains("SECRET")));
+}
+
+#[test]
+fn a_strict_snapshot_clones_what_it_lacks_and_fails_offline() {
+    let root = workspace_with(&[]);
+    let file = root.path().join("accounts.json");
+    std::fs::write(&file, format!(r#"{{"{WALLET}": null}}"#)).expect("a file");
+    let flags = |rest: &str| {
+        let start = parsed(&format!("--snapshot {} {rest}", file.display())).expect("valid flags");
+        let line = start.translate(root.path(), Path::new("net"));
+        line.map(|line| line.flags).map_err(|error| error.to_string())
+    };
+
+    let cloned = format!("--clone-with-data={WALLET}");
+    assert!(flags("--strict-snapshot -u http://127.0.0.1:1").is_ok_and(|flags| flags.contains(&cloned)));
+    assert!(flags("--strict-snapshot --offline").is_err_and(|why| why.contains(WALLET)));
+    assert!(flags("--offline").is_ok_and(|flags| !flags.contains(&cloned)));
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sundog_runtime::{
     Rules,
     genesis::Inflation,
-    rules::{Support, slot_time_gates},
+    rules::{KnownGate, Support, newer_gates, slot_time_gates},
 };
 
 /// What a genesis gets beside what every localnet has.
@@ -46,7 +46,7 @@ impl Brought {
             } else if gate.id == sundog_runtime::genesis::ALPENGLOW_GATE {
                 left_out.push(format!("{} (needs --alpenglow)", gate.name));
             } else if gate.support == Support::Unsupported {
-                left_out.push(format!("{} (not supported)", gate.name));
+                left_out.push(unsupported(gate));
             } else if slot_time_gates().any(|(id, _)| id == gate.id) {
                 left_out.push(format!("{} (needs --like mainnet or --activate-feature)", gate.name));
             } else {
@@ -59,6 +59,19 @@ impl Brought {
             .iter()
             .filter(|gate| active.contains(&gate.id) && rules.gate(&gate.id).is_none());
         left_out.extend(newer.map(|gate| format!("{} (not in the {rules} rules)", gate.name)));
+        left_out.extend(
+            newer_gates()
+                .iter()
+                .filter(|gate| active.contains(&gate.id))
+                .map(unsupported),
+        );
         (!left_out.is_empty()).then(|| format!("--clone-feature-set leaves out {}", left_out.join(", ")))
+    }
+}
+
+fn unsupported(gate: &KnownGate) -> String {
+    match gate.effect {
+        Some(effect) => format!("{} (not supported: {effect})", gate.name),
+        None => format!("{} (not supported)", gate.name),
     }
 }

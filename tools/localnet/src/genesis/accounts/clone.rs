@@ -84,6 +84,7 @@ impl CloneArgs {
             .gates()
             .iter()
             .chain(Rules::default().gates())
+            .chain(sundog_runtime::rules::newer_gates())
             .filter(|_| self.clone_feature_set);
         let gates = Vec::from_iter(known.map(|gate| gate.id).collect::<BTreeSet<Address>>());
         if named.is_empty() && gates.is_empty() {

@@ -11,9 +11,9 @@ mod remote;
 mod wallet;
 
 pub(crate) use brought::Brought;
-pub use fork::Fork;
 pub(crate) use fork::GateDoubt;
 pub(crate) use fork::{CACHE_ONLY, Origin};
+pub use fork::{Fork, gates::activation_slots};
 pub(crate) use fork::{ForkArgs, SourceFacts};
 pub use remote::{Console, Progress};
 pub use wallet::wallet;
@@ -140,10 +140,7 @@ impl AccountArgs {
         // The mint keeps its larger balance, unless an amount was asked for.
         brought.fund(mint.filter(|mint| self.airdrop_lamports.is_none() || !airdrops.contains(mint)));
         for recipient in airdrops {
-            let account = Account {
-                lamports: self.airdrop_lamports.unwrap_or(AIRDROP_LAMPORTS),
-                ..Account::default()
-            };
+            let account = wallet_account(self.airdrop_lamports.unwrap_or(AIRDROP_LAMPORTS));
             brought.accounts.entry(recipient).or_insert(account);
         }
         brought.settle()?;
@@ -310,12 +307,10 @@ impl AccountArgs {
 impl Brought {
     /// Gives an address what the mint has at the start, unless an account was brought for it.
     pub fn fund(&mut self, mint: Option<Address>) {
-        let account = || Account {
-            lamports: MINT_LAMPORTS,
-            ..Account::default()
-        };
         if let Some(mint) = mint {
-            self.accounts.entry(mint).or_insert_with(account);
+            self.accounts
+                .entry(mint)
+                .or_insert_with(|| wallet_account(MINT_LAMPORTS));
         }
     }
 
@@ -367,10 +362,19 @@ impl Brought {
                     ));
                 }
                 // The empty entry still takes precedence over a clone and over the wallet's funding.
-                *account = Account::default();
+                *account = wallet_account(0);
             }
         }
         Ok(())
+    }
+}
+
+/// A funded address. The rent epoch is part of a genesis, and a resume compares the accounts that it would add.
+fn wallet_account(lamports: u64) -> Account {
+    Account {
+        lamports,
+        rent_epoch: 0,
+        ..Account::default()
     }
 }
 
@@ -520,7 +524,7 @@ mod tests {
         );
         brought.settle().expect("it is small");
         brought.fund(Some(address));
-        assert_eq!(brought.accounts[&address], Account::default());
+        assert_eq!(brought.accounts[&address], wallet_account(0));
         brought.accounts.insert(
             address,
             Account {

@@ -122,7 +122,7 @@ impl Cast {
     pub fn genesis_accounts(&self) -> BTreeMap<Pubkey, Account> {
         let account = |sol: u64, owner: Pubkey, data: Vec<u8>| Account {
             data,
-            ..Account::new(sol * LAMPORTS_PER_SOL, 0, &owner)
+            ..Account::empty(sol * LAMPORTS_PER_SOL, &owner)
         };
         let mut accounts = BTreeMap::new();
         for payer in self.pool(Kind::Payer) {

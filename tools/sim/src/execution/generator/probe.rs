@@ -3,7 +3,7 @@
 use solana_instruction::{AccountMeta, Instruction};
 use sundog_types::{
     Pubkey,
-    sbpf::{self, EXIT, Op, add, load, op, set, store},
+    sbpf::{EXIT, Op, add, load, op, set, store},
 };
 
 /// Where the fields of an account are in a program's input, counted from eight bytes before the account.
@@ -61,8 +61,8 @@ impl Command {
     }
 }
 
-/// The ELF file of a version.
-pub(super) fn elf(version: usize) -> Vec<u8> {
+/// The code of a version.
+pub(super) fn code(version: usize) -> Vec<Op> {
     // Register 1 points at the first account, 2 at the second, and 3 at the instruction.
     let mut code = vec![set(0, 0); 1 + version];
     code.extend(skip_account(2, 1));
@@ -86,7 +86,7 @@ pub(super) fn elf(version: usize) -> Vec<u8> {
     }
 
     code.push(EXIT);
-    sbpf::elf_v0(&code)
+    code
 }
 
 /// Points `to` at what follows the account at `from`.

@@ -49,9 +49,19 @@ pub(super) const ACTIONS: &[Action] = &[
     ("any address called", 16, call_any),
 ];
 
+/// A version of the probe, in the newest format that the chain's rules know.
+fn probe_elf(scene: &Scene<'_>, version: usize) -> Vec<u8> {
+    let code = probe::code(version);
+    match scene.chain.account(&sundog_runtime::Rules::MARKER) {
+        Some(_) => sundog_types::sbpf::elf(&code),
+        None => sundog_types::sbpf::elf_v0(&code),
+    }
+}
+
 fn write_buffer(scene: &mut Scene<'_>) -> Instructions {
     let buffer = scene.vacant(Kind::Buffer)?;
-    let mut elf = probe::elf(scene.rng.gen_range(0..=probe::VERSION_MAX));
+    let version = scene.rng.gen_range(0..=probe::VERSION_MAX);
+    let mut elf = probe_elf(scene, version);
     if scene.rng.gen_bool(0.05) {
         elf[0] = 0;
     }
@@ -73,7 +83,8 @@ fn deploy(scene: &mut Scene<'_>) -> Instructions {
     let (buffer, account) = scene.owned_by(Kind::Buffer, &LOADER)?;
     let program = scene.cast.add_new(Kind::Program);
     let needed = account.data().len().checked_sub(BUFFER_BYTES)?;
-    let room = scene.one_of(&[needed, probe::elf(probe::VERSION_MAX).len()]) as u64;
+    let longest = probe_elf(scene, probe::VERSION_MAX).len();
+    let room = scene.one_of(&[needed, longest]) as u64;
 
     let written = [scene.payer, data_address(&program), program, buffer];
     let read = [rent::ID, clock::ID, system_program::ID, scene.authority];

@@ -14,9 +14,9 @@ use solana_stake_interface::{
 use solana_system_interface::instruction::transfer;
 use solana_vote_interface::{
     instruction::{self as vote, CreateVoteAccountConfig},
-    state::{TowerSync, VoteInit, VoteStateV4},
+    state::{VoteInit, VoteStateV4},
 };
-use sundog_types::{LAMPORTS_PER_SOL, Pubkey};
+use sundog_types::{LAMPORTS_PER_SOL, Pubkey, vote::VoteOnWire};
 
 pub(super) const ACTIONS: &[Action] = &[
     ("vote account created", 2, create_vote_account),
@@ -56,8 +56,11 @@ fn cast_vote(scene: &mut Scene<'_>) -> Instructions {
     let state = VoteStateV4::deserialize(account.data(), &key).ok()?;
     let (slot, hash) = scene.parent()?;
     let root = state.votes.back().map(|vote| vote.slot());
-    let tower = TowerSync::new_from_slots(vec![slot], hash, root.filter(|root| *root < slot));
-    Some(vec![vote::tower_sync(&key, &scene.authority, tower)])
+    let tower = VoteOnWire {
+        root: root.filter(|root| *root < slot),
+        ..VoteOnWire::consecutive(key, slot..=slot, hash)
+    };
+    Some(vec![tower.instruction(scene.authority)])
 }
 
 fn change_commission(scene: &mut Scene<'_>) -> Instructions {

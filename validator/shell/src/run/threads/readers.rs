@@ -96,6 +96,7 @@ impl ClientServers {
         fail: &mpsc::Sender<anyhow::Error>,
     ) -> io::Result<ClientConnections> {
         let _runtime_context = runtime.enter();
+        let locked = sundog_rpc::LockedMethods::parse(&settings.lock_cheatcodes()).map_err(io::Error::other)?;
 
         // Clients must not use up the file handles, or the ledger could not be written. WebSocket and JSON-RPC each get
         // at most half of those that are not reserved.
@@ -145,7 +146,7 @@ impl ClientServers {
         limits.extend([rpc.connection_limit(), websocket.connection_limit()]);
 
         let budget: Arc<Budget> = Arc::clone(&sources.budget);
-        let routes = http::Routes::new(Arc::new(Rpc::new()), Arc::clone(&chain), files, &budget);
+        let routes = http::Routes::new(Arc::new(Rpc::locking(locked)), Arc::clone(&chain), files, &budget);
         // The supervisor's copy is never held, because the supervisor is the one that removes the starting file.
         let supervisor_rpc = if has_supervisor_rpc { Some(routes.clone()) } else { None };
         let routes = match starting_file {

@@ -5,7 +5,10 @@ use crate::{
     budget::Charge,
     chain::{BankView, Chain},
     commitment::Commitment,
-    encoding::{accounts::encode_account, wire::DecodedTransaction},
+    encoding::{
+        accounts::{absent_account, encode_account},
+        wire::DecodedTransaction,
+    },
     error::RpcError,
     methods::{
         send::{preflight_bank, simulation_result},
@@ -92,7 +95,7 @@ pub(crate) fn simulate_bundle(chain: &dyn Chain, mut params: Params, answer: &mu
     let mut summary = json!("succeeded");
     let mut results = Vec::new();
     for (index, (decoded, simulation)) in bundle.iter().zip(&simulations).enumerate() {
-        let mut result = to_json(simulation_result(chain, simulation, decoded, false))?;
+        let mut result = to_json(simulation_result(simulation, decoded, None))?;
         result["replacementBlockhash"] = to_json(&replacement)?;
         result["preExecutionAccounts"] = accounts.show(&config.pre_execution_accounts_configs, index)?;
         accounts.touched.extend(simulation.accounts.iter().cloned());
@@ -159,7 +162,9 @@ impl Accounts<'_> {
                 Some(account) => Some(account.clone()),
                 None => self.bank.account(&address)?,
             };
-            let account = account.filter(|account| account.lamports() > 0).unwrap_or_default();
+            let account = account
+                .filter(|account| account.lamports() > 0)
+                .unwrap_or_else(absent_account);
             if !self.held.grow(account.data().len().div_ceil(3) * 4) {
                 return Err(RpcError::over_budget());
             }

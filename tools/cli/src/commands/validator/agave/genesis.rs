@@ -5,16 +5,21 @@
 //! Every Sundog node derives the same copy, and its different hash keeps Agave's nodes, which would diverge, apart.
 
 use anyhow::ensure;
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 use sundog_runtime::{
     GenesisConfig, Rules,
-    rules::{KnownGate, Support},
+    genesis::is_active_gate,
+    rules::{Support, UnimplementedGate, newer_gates},
 };
 use sundog_startup::{
     bootstrap::fetch,
     config::{Settings, genesis_in},
 };
-use sundog_storage::files;
+use sundog_storage::{files, store::FjallStore};
+use sundog_types::Pubkey;
 
 /// The copy's name in the ledger directory. The original stays as it is.
 const COPY: &str = "genesis-sundog.bin";
@@ -31,16 +36,29 @@ pub(super) fn find(ledger: &Path) -> Option<PathBuf> {
         .find(|file| file.exists())
 }
 
-/// The gates that a copy of this genesis must not have.
-fn unusable_gates(genesis: &GenesisConfig) -> Vec<&'static KnownGate> {
+/// The gates that a copy of this genesis must not have, whether or not it has them.
+fn unusable_gates(genesis: &GenesisConfig) -> BTreeSet<Pubkey> {
     // The one unsupported gate of the 3.1 rules selects another consensus protocol, which must not be dropped quietly.
     let rules = Rules::of(genesis);
     if rules == Rules::V3_1 {
-        return Vec::new();
+        return BTreeSet::new();
     }
 
-    let is_unusable = |gate: &&KnownGate| gate.support == Support::Unsupported || DEPENDENT_GATES.contains(&gate.name);
-    rules.gates().iter().filter(is_unusable).collect()
+    let mut unusable = BTreeSet::from_iter(UnimplementedGate::in_genesis(genesis).map(|gate| gate.0));
+    for gate in rules.gates() {
+        if gate.support == Support::Unsupported || DEPENDENT_GATES.contains(&gate.name) {
+            unusable.insert(gate.id);
+        }
+    }
+
+    // A later 4.4 release knows the gates that mainnet has activated since 4.4.0.
+    unusable.extend(
+        newer_gates()
+            .iter()
+            .filter(|gate| gate.mainnet_slot.is_some())
+            .map(|gate| gate.id),
+    );
+    unusable
 }
 
 /// Stores the original genesis for a joiner that knows only its hash or shred version, while the cluster serves the copy.
@@ -72,7 +90,7 @@ pub(super) fn original_of(mut genesis: GenesisConfig, settings: &Settings) -> Op
 
     let active = genesis.accounts.get(&Rules::MARKER)?.clone();
     let mut gates = unusable_gates(&genesis);
-    gates.retain(|gate| !genesis.accounts.contains_key(&gate.id));
+    gates.retain(|gate| !genesis.accounts.contains_key(gate));
     assert!(
         gates.len() <= RESTORED_GATES_MAX,
         "there are too many combinations of gates to try"
@@ -82,9 +100,9 @@ pub(super) fn original_of(mut genesis: GenesisConfig, settings: &Settings) -> Op
     for combination in (1..1_u32 << gates.len()).rev() {
         for (bit, gate) in gates.iter().enumerate() {
             if combination >> bit & 1 == 1 {
-                genesis.accounts.insert(gate.id, active.clone());
+                genesis.accounts.insert(*gate, active.clone());
             } else {
-                genesis.accounts.remove(&gate.id);
+                genesis.accounts.remove(gate);
             }
         }
         if is_expected(&genesis) {
@@ -92,6 +110,20 @@ pub(super) fn original_of(mut genesis: GenesisConfig, settings: &Settings) -> Op
         }
     }
     None
+}
+
+/// The gates that an existing copy lacks.
+fn dropped_earlier(original: &GenesisConfig, copy: &Path) -> anyhow::Result<BTreeSet<Pubkey>> {
+    let mut dropped = BTreeSet::new();
+    if copy.exists() {
+        let copy = files::read_genesis(copy)?;
+        for (address, account) in &original.accounts {
+            if is_active_gate(account) && !copy.accounts.contains_key(address) {
+                dropped.insert(*address);
+            }
+        }
+    }
+    Ok(dropped)
 }
 
 /// Points the settings at a copy of the genesis if the original has unsupported gates, and returns a notice of that.
@@ -105,8 +137,13 @@ pub(super) fn drop_unsupported_gates(settings: &mut Settings) -> anyhow::Result<
     let mut genesis = files::read_genesis(&original)?;
     let (old_hash, old_version) = (genesis.hash().to_string(), genesis.shred_version());
 
+    // A chain keeps the genesis that it began with, although another release supports other gates.
+    let copy = ledger.join(COPY);
     let mut dropped = unusable_gates(&genesis);
-    dropped.retain(|gate| genesis.accounts.remove(&gate.id).is_some());
+    if FjallStore::is_at(&ledger) {
+        dropped = dropped_earlier(&genesis, &copy)?;
+    }
+    dropped.retain(|gate| genesis.accounts.remove(gate).is_some());
     if dropped.is_empty() {
         return Ok(None);
     }
@@ -125,12 +162,16 @@ pub(super) fn drop_unsupported_gates(settings: &mut Settings) -> anyhow::Result<
         settings.expected_shred_version = Some(version);
     }
 
-    let copy = ledger.join(COPY);
     files::make_directory(&ledger)?;
     files::write_whole(&copy, &genesis.encode())?;
 
-    let names = Vec::from_iter(dropped.iter().map(|gate| gate.name)).join(", ");
-    let addresses = Vec::from_iter(dropped.iter().map(|gate| gate.id.to_string())).join(" ");
+    let name = |gate: &Pubkey| {
+        UnimplementedGate(*gate)
+            .known()
+            .map_or_else(|| gate.to_string(), |known| known.name.to_owned())
+    };
+    let names = Vec::from_iter(dropped.iter().map(name)).join(", ");
+    let addresses = Vec::from_iter(dropped.iter().map(ToString::to_string)).join(" ");
     let notice = format!(
         "Sundog does not support the feature gates {names}, so it runs {}, a copy of the genesis without them. The \
          genesis hash is now {hash} and the shred version {version}, so Agave nodes cannot join. To avoid that, create \

@@ -1,15 +1,20 @@
 //! Asks a fork's source which feature gates are active there.
 
 use super::{Deadline, reworded};
+use crate::flags::cluster_url::resolved;
 use crate::genesis::accounts::{
     download::{Download, decode_remote},
-    remote::{Connection, Remote},
+    remote::{Connection, Console, Remote},
 };
 use anyhow::{Context as _, anyhow, ensure};
 use serde_json::json;
 use solana_address::Address;
 use solana_sdk_ids::feature;
-use std::{collections::BTreeSet, path::PathBuf, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    time::Duration,
+};
 use sundog_runtime::{
     Rules,
     rules::{Support, activation},
@@ -91,6 +96,29 @@ fn unknown_gates(remote: &Remote<'_>) -> anyhow::Result<BTreeSet<Address>> {
         return Ok(BTreeSet::new());
     }
 
+    let mut unknown = scan(remote)?;
+    unknown.retain(|address, _| OURS.iter().all(|rules| rules.gate(address).is_none()));
+    ensure!(
+        unknown.len() <= UNKNOWN_GATES_MAX,
+        "it claims more than {UNKNOWN_GATES_MAX} of them"
+    );
+    Ok(unknown.into_keys().collect())
+}
+
+/// The activation slot of every active gate of a cluster. `url` is anything that `--url` takes.
+///
+/// # Errors
+/// If the cluster does not list them. The message contains no secret.
+pub fn activation_slots(url: &str) -> anyhow::Result<BTreeMap<Address, u64>> {
+    let console = Console::default();
+    let remote = Remote::new(&resolved(url)?, &console)?;
+
+    // This call's error says what is wrong with a URL.
+    remote.call("getVersion", &json!([]))?;
+    scan(&remote)
+}
+
+fn scan(remote: &Remote<'_>) -> anyhow::Result<BTreeMap<Address, u64>> {
     let config = json!({"encoding": "base64", "commitment": "confirmed"});
     let scan = remote.call_once("getProgramAccounts", &json!([feature::ID.to_string(), config]));
     // The failure's own remedy would blame a URL that works.
@@ -99,7 +127,7 @@ fn unknown_gates(remote: &Remote<'_>) -> anyhow::Result<BTreeSet<Address>> {
         reason => anyhow!("getProgramAccounts was refused ({reason})"),
     })?;
 
-    let mut unknown = BTreeSet::new();
+    let mut slots = BTreeMap::new();
     for row in result
         .as_array_mut()
         .context("its response is not a list of accounts")?
@@ -110,13 +138,7 @@ fn unknown_gates(remote: &Remote<'_>) -> anyhow::Result<BTreeSet<Address>> {
             .and_then(|account| decode_remote(account.take()).ok());
         let (address, account) = address.zip(account).context("its response has an invalid account")?;
 
-        if activation(&account).is_some() && OURS.iter().all(|rules| rules.gate(&address).is_none()) {
-            unknown.insert(address);
-            ensure!(
-                unknown.len() <= UNKNOWN_GATES_MAX,
-                "it claims more than {UNKNOWN_GATES_MAX} of them"
-            );
-        }
+        slots.extend(activation(&account).map(|slot| (address, slot)));
     }
-    Ok(unknown)
+    Ok(slots)
 }

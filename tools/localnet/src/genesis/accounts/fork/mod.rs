@@ -6,7 +6,7 @@
 //! that call within 40 seconds, and never delays consensus.
 
 mod cache;
-mod gates;
+pub(super) mod gates;
 mod origin;
 mod provider;
 mod source;

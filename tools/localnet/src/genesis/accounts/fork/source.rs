@@ -281,7 +281,7 @@ impl Source {
             let length = data.len();
             let account = Account {
                 data,
-                ..Account::new(forked.lamports, 0, &owner)
+                ..Account::empty(forked.lamports, &owner)
             };
             if finds(&account.into()) {
                 found.push(address);

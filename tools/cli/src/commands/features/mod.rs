@@ -1,5 +1,7 @@
 //! `sundog features`.
 
+mod update;
+
 use crate::query::{member, nodes::Target};
 use anyhow::{Context as _, anyhow};
 use clap::Args;
@@ -13,7 +15,7 @@ use sundog_reports::queries::{
 use sundog_runtime::{
     GenesisConfig, Rules,
     genesis::{MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE},
-    rules::{KnownGate, MAINNET_DATE, Support, activation, gate_address},
+    rules::{KnownGate, MAINNET_DATE, Support, activation, gate_address, newer_gates},
 };
 use sundog_storage::files;
 use sundog_terminal::{say, say_json, tell};
@@ -27,8 +29,9 @@ Examples:
   sundog features
   sundog features sbpf enable_tx_v1
   sundog features --genesis localnet/genesis.bin
-  sundog localnet --reset --activate-feature enable_sha512_syscall
-  sundog localnet activate-feature enable_sha512_syscall --travel")]
+  sundog features --update-table chain/runtime/src/rules/gates.txt --url mainnet-beta
+  sundog localnet --reset --activate-feature enable_big_mod_exp_syscall
+  sundog localnet activate-feature enable_big_mod_exp_syscall --travel")]
 pub(crate) struct FeaturesArgs {
     /// Show only these gates: addresses, names or parts of names.
     #[arg(value_name = "GATE")]
@@ -39,6 +42,9 @@ pub(crate) struct FeaturesArgs {
     /// Show what this genesis activates.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["dir", "url"])]
     genesis: Option<PathBuf>,
+    /// Write the activation slots of the cluster at --url into the table in Sundog's source, and list what is new.
+    #[arg(long, value_name = "FILE", requires = "url", conflicts_with_all = ["wanted", "json"])]
+    update_table: Option<PathBuf>,
     #[command(flatten)]
     target: Target,
 }
@@ -51,6 +57,9 @@ struct Row {
     support: Support,
     /// The slot in which mainnet activated it.
     mainnet_slot: Option<u64>,
+    /// What it changes, if Sundog does not support it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    effect: Option<&'static str>,
     /// Whether a running chain activates it with its next epoch.
     pending: bool,
     /// When a running chain activated it, or will.
@@ -61,6 +70,10 @@ struct Row {
 }
 
 pub(crate) fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
+    if let (Some(table), Some(url)) = (&args.update_table, &args.target.url) {
+        return update::run(table, url);
+    }
+
     let genesis = args.genesis.as_deref().map(files::read_genesis).transpose()?;
     let running = args.running_chain()?;
     let rules = match (&running, &genesis) {
@@ -97,6 +110,14 @@ pub(crate) fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
             "{:44}  {state:11}  {mainnet:>12}  {}",
             row.address, row.name
         ));
+    }
+    for row in rows.iter().filter(|row| row.mainnet_slot.is_some()) {
+        if let Some(effect) = row.effect {
+            tell(format_args!(
+                "mainnet has {}, which Sundog does not support: {effect}",
+                row.name
+            ));
+        }
     }
     if let Some(report) = &running {
         let is_shown = |address: &str| rows.iter().any(|row| row.address == address);
@@ -161,10 +182,13 @@ impl Row {
 
 fn rows(rules: Rules, genesis: Option<&GenesisConfig>, wanted: &[String]) -> anyhow::Result<Vec<Row>> {
     let matches = |gate: &KnownGate, text: &str| gate.name.contains(text.trim()) || gate.id.to_string() == text.trim();
-    if let Some(text) = wanted
+
+    // A later release's gate matters once mainnet has it.
+    let newer = newer_gates()
         .iter()
-        .find(|text| !rules.gates().iter().any(|gate| matches(gate, text)))
-    {
+        .filter(|gate| gate.mainnet_slot.is_some() && rules == Rules::default());
+    let gates = Vec::from_iter(rules.gates().iter().chain(newer));
+    if let Some(text) = wanted.iter().find(|text| !gates.iter().any(|gate| matches(gate, text))) {
         let elsewhere = format!("Agave {rules} has no feature gate `{text}`; --rules lists another release's gates");
         return Err(anyhow!(gate_address(text, rules).err().unwrap_or(elsewhere)));
     }
@@ -177,13 +201,13 @@ fn rows(rules: Rules, genesis: Option<&GenesisConfig>, wanted: &[String]) -> any
         active: genesis.map_or(gate.is_default, |genesis| in_genesis(gate, genesis)),
         support: gate.support,
         mainnet_slot: gate.mainnet_slot,
+        effect: gate.effect,
         pending: false,
         activation: None,
         slot_time: None,
     };
-    let shown = rules
-        .gates()
-        .iter()
+    let shown = gates
+        .into_iter()
         .filter(|gate| wanted.is_empty() || wanted.iter().any(|text| matches(gate, text)));
     let mut rows: Vec<Row> = shown.map(row).collect();
     rows.sort_unstable_by_key(|row| row.name);
@@ -205,7 +229,11 @@ mod tests {
             found(Rules::V4_4, &Rules::MARKER.to_string()),
             Ok(vec![("validator_admission_ticket", true)])
         );
-        assert_eq!(found(Rules::V4_4, "sha512"), Ok(vec![("enable_sha512_syscall", false)]));
+        assert_eq!(found(Rules::V4_4, "sha512"), Ok(vec![("enable_sha512_syscall", true)]));
+        assert_eq!(
+            found(Rules::V4_4, "floor"),
+            Ok(vec![("loaderv3_programdata_size_floor", false)])
+        );
         assert!(found(Rules::V3_1, "enable_tx_v1").is_err_and(|why| why.contains("--rules")));
         assert!(found(Rules::V4_4, "enable_txv1").is_err_and(|why| why.contains("did you mean enable_tx_v1?")));
     }

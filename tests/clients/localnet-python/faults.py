@@ -82,7 +82,8 @@ class Faults(unittest.TestCase):
             localnet.activate_feature("enable_big_mod_exp_syscall")
             self.assertIn("enable_big_mod_exp_syscall is pending", localnet.order("status", "--measure=1"))
             localnet.activate_feature("enable_big_mod_exp_syscall", travel=True)
-            self.assertIn("has been active since epoch 1", localnet.order("activate-feature", "enable_big_mod_exp_syscall"))
+            again = localnet.order("activate-feature", "enable_big_mod_exp_syscall")
+            self.assertIn("has been active since epoch 1", again)
 
             localnet.add(binary=os.environ["SUNDOG_PROGRAM"], settings={"ledger-slots": 512, "known-peers": False})
             localnet.rolling_restart(settings={"workers": 1})

@@ -57,7 +57,7 @@ fn the_app_fault_and_outage_scenarios_pass() {
 }
 
 #[test]
-fn each_cause_of_a_halt_has_a_scenario_that_shows_it() {
+fn each_cause_of_a_halt_has_a_scenario_that_shows_it_under_any_seed() {
     for cause in [
         HaltCause::Divided,
         HaltCause::Versions,
@@ -75,9 +75,22 @@ fn each_cause_of_a_halt_has_a_scenario_that_shows_it() {
             .expect("a scenario");
         assert!(scenario.rules.allow_halt, "{path}");
 
-        let trial = Trial::of(scenario);
-        assert_eq!((trial.broken, trial.halt), (None, Some(cause)), "{path}");
+        for seed in 1..=8 {
+            let mut reseeded = scenario.clone();
+            reseeded.sim.seed = seed;
+            let trial = Trial::of(reseeded);
+            assert_eq!((trial.broken, trial.halt), (None, Some(cause)), "{path}, seed {seed}");
+        }
     }
+}
+
+#[test]
+fn a_fixed_split_needs_a_leader_that_equivocates_and_nodes_that_exist() {
+    let file = include_str!("../../../tools/scenario/library/halts/duplicate-block.toml");
+    let refusal = |old: &str, new: &str| file.replace(old, new).parse::<Scenario>().unwrap_err().to_string();
+
+    assert!(refusal("equivocate = [2]", "").contains("no leader makes a second version"));
+    assert!(refusal("second-version-to = [1]", "second-version-to = [3]").contains("0 to 2"));
 }
 
 #[test]

@@ -136,8 +136,15 @@ impl Scenario {
             self.cluster.regions.is_empty(),
             "regions need full validators; remove them, or [consensus]",
         )?;
-        let mut named = liars().chain(&alone.leaders).chain(&alone.equivocate);
-        named.try_for_each(|node| within("consensus", *node as u64, 0..=stakes.len() as u64 - 1))?;
+        let lists = [&alone.leaders, &alone.equivocate, &alone.second_version_to];
+        for node in liars().chain(lists.into_iter().flatten()) {
+            within("consensus", *node as u64, 0..=stakes.len() as u64 - 1)?;
+        }
+        demand(
+            "consensus.second-version-to",
+            alone.second_version_to.is_empty() || !alone.equivocate.is_empty(),
+            "no leader makes a second version; list one under `equivocate`",
+        )?;
         demand(
             "consensus.leaders",
             !alone.leaders.is_empty(),

@@ -13,6 +13,10 @@ pub struct Consensus {
     /// The leaders that now and then make two versions of a block.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub equivocate: Vec<usize>,
+    /// The nodes that receive the second version. If any are listed, those leaders make two valid versions of every
+    /// block and send both on time, so the split does not depend on the seed. Under Alpenglow, they also cast no votes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub second_version_to: Vec<usize>,
     /// A voter that runs a second machine with its key. That machine has the number after the last node.
     pub twin: Option<usize>,
     /// A voter that votes on every fork.

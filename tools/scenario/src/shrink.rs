@@ -72,6 +72,7 @@ impl Scenario {
                 .filter_map(|leader| number(*leader).or(number(heir)))
                 .collect();
             alone.equivocate = alone.equivocate.iter().copied().filter_map(number).collect();
+            alone.second_version_to = alone.second_version_to.iter().copied().filter_map(number).collect();
             (alone.twin, alone.free_voter) = (alone.twin.and_then(number), alone.free_voter.and_then(number));
         }
     }

@@ -79,6 +79,7 @@ pub fn split_scenario(config: &VotesConfig) -> Scenario {
             leaders,
             disk_ms,
             equivocate,
+            second_version_to: Vec::new(),
             twin,
             free_voter,
             without: config.without,

@@ -60,6 +60,8 @@ pub(super) struct Plan {
     pub(super) network: Network,
     /// The longest time until a tower is durable, in milliseconds.
     pub(super) save_ms: u64,
+    /// The hosts that receive every second version, if the scenario fixes the split.
+    pub(super) second_version_to: Vec<usize>,
     /// The validator that leads each window.
     leaders: Vec<usize>,
     has_equivocate_step: bool,
@@ -119,6 +121,7 @@ impl Plan {
             steps,
             network: Network::of(&scenario.sim),
             save_ms: alone.disk_ms.into(),
+            second_version_to: alone.second_version_to,
             leaders: alone.leaders,
             has_equivocate_step: scenario
                 .verbs()

@@ -405,6 +405,12 @@ impl VotesWorld {
             version,
             sound: true,
         };
+        let is_split_fixed = self.validator(host).forks && !self.plan.second_version_to.is_empty();
+        if is_split_fixed && self.recovery.is_none() {
+            self.lead_with_fixed_split(draft);
+            return;
+        }
+
         let as_shreds = self.equivocating.contains(&self.hosts[host].validator);
         let may_equivocate = self.recovery.is_none() && (as_shreds || self.validator(host).forks);
         let second = may_equivocate && self.rng.gen_range(0..100) < FORKS_PERCENT;
@@ -436,6 +442,22 @@ impl VotesWorld {
             }
         }
         self.receive(host, first);
+    }
+
+    /// Makes two valid versions of a block, and sends the second to the hosts that the scenario lists.
+    fn lead_with_fixed_split(&mut self, draft: Draft) {
+        let first = self.build(draft);
+        let second = self.build(Draft {
+            version: draft.version + 1,
+            ..draft
+        });
+
+        for to in (0..self.hosts.len()).filter(|to| *to != draft.leader) {
+            let gets_second = self.plan.second_version_to.contains(&to);
+            let block = if gets_second { second } else { first };
+            self.send(draft.leader, to, 1, Message::Blocks(vec![block]));
+        }
+        self.receive(draft.leader, first);
     }
 
     fn build(&mut self, draft: Draft) -> BlockId {

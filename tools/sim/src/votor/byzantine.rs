@@ -12,7 +12,8 @@ impl World {
     /// Votes on a slot towards every node, itself included, so that it can assemble certificates from its conflicting
     /// votes.
     pub(super) fn cast_conflicting_votes(&mut self, byzantine: usize, slot: Slot) {
-        if !self.hosts[byzantine].equivocated_slots.insert(slot) {
+        // One more vote could break the tie that a fixed split stages.
+        if self.is_split_fixed() || !self.hosts[byzantine].equivocated_slots.insert(slot) {
             return;
         }
         let from_slot = self
@@ -50,6 +51,10 @@ impl World {
     /// Makes up to two blocks, perhaps on a wrong parent, and shows each to some nodes, some of them late. Returns the
     /// one to go on from.
     pub(super) fn equivocate(&mut self, byzantine: usize, slot: Slot, parent: BlockRef) -> BlockRef {
+        if self.is_split_fixed() {
+            return self.lead_with_fixed_split(byzantine, slot, parent);
+        }
+
         let earlier = self
             .parents
             .range(
@@ -71,6 +76,23 @@ impl World {
             self.send(byzantine, to, late, Event::Block(version));
         }
         versions[usize::from(self.rng.gen_bool(0.2))]
+    }
+
+    const fn is_split_fixed(&self) -> bool {
+        !self.plan.second_version_to.is_empty()
+    }
+
+    /// Makes two versions of a block, and sends the second to the nodes that the scenario lists. Returns the first.
+    fn lead_with_fixed_split(&mut self, byzantine: usize, slot: Slot, parent: BlockRef) -> BlockRef {
+        let first = self.make_block(slot, parent);
+        let second = self.make_block(slot, parent);
+
+        for to in 0..self.hosts.len() {
+            let gets_second = self.plan.second_version_to.contains(&to);
+            let block = if gets_second { second } else { first };
+            self.send(byzantine, to, Duration::ZERO, Event::Block(block));
+        }
+        first
     }
 
     fn lateness(&mut self, most_ms: u64) -> Duration {

@@ -83,7 +83,7 @@ pub(super) struct World {
     pub(super) hosts: Vec<Host>,
     pub(super) parents: BTreeMap<BlockRef, BlockRef>,
     ranks: Arc<Ranks>,
-    plan: Consensus,
+    pub(super) plan: Consensus,
     slot: Duration,
     ends_blocks_early: bool,
     faults: sundog_faults::Network,

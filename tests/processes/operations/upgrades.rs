@@ -165,6 +165,34 @@ fn a_node_keeps_its_own_build_and_settings_until_it_is_given_the_defaults() {
 }
 
 #[test]
+fn a_new_chain_lacks_the_gates_that_the_nodes_build_does_not_know_unless_a_flag_names_them() {
+    let (directory, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (unknown, named) = ("enforce_correct_proof_size", "enable_sha512_syscall");
+    let mut forget = String::from("sed");
+    for name in [unknown, named] {
+        let address = sundog_runtime::rules::gate_address(name, Default::default()).unwrap();
+        forget += &format!(" -e s/{address}/other/");
+    }
+    let lists_fewer = format!(
+        r#"[ "$1" != features ] || {{ '{}' "$@" | {forget}; exit; }}"#,
+        program().display()
+    );
+    let older = wrapper(files.path(), "older", &lists_fewer);
+
+    let flags = ["--stakes", "100", "--activate-feature", named];
+    let mut localnet = Localnet::start_with(directory.path(), &flags, &[("SUNDOG_NODE_BINARY", &older)]);
+    localnet.wait_until_ready();
+    let active = [unknown, named, "remove_inactive_stakes"].map(|name| gate(&localnet, name)["active"].take());
+    assert_eq!(active, [false, true, true]);
+    localnet.down();
+
+    let mut resumed = Localnet::start(directory.path(), &[]);
+    resumed.wait_until_ready();
+    assert_eq!(gate(&resumed, unknown)["active"], false);
+    resumed.down();
+}
+
+#[test]
 fn a_build_or_setting_that_does_not_work_leaves_the_node_running_as_before() {
     let (directory, files) = (
         tempfile::tempdir().expect("a directory"),

@@ -22,6 +22,7 @@
 //! The node's code.
 
 mod agave_lines;
+mod binary;
 pub mod collecting;
 pub mod directory;
 pub mod embedded;

@@ -1,6 +1,6 @@
 //! Decides whether a start resumes the chain in its directory, or what the genesis of a new chain holds.
 
-use super::{fork_gates, likeness, plan::fit_stakes, unmet};
+use super::{fork_gates, likeness, node_build, plan::fit_stakes, unmet};
 use crate::{
     StartArgs,
     directory::{ChainSpec, Found, ownership},
@@ -13,6 +13,7 @@ use crate::{
 };
 use anyhow::{Context as _, bail, ensure};
 use solana_address::Address;
+use std::path::Path;
 use sundog_console::{
     Layout,
     claim::or_another_directory,
@@ -29,6 +30,8 @@ pub(crate) struct ChainResolver<'a> {
     pub source: SourceFacts,
     pub gate_doubt: Option<GateDoubt>,
     pub watched: Option<&'a Builds>,
+    /// The build that the nodes start with, if it is not this one.
+    pub node_binary: Option<&'a Path>,
     pub progress: Console,
     pub notify: &'a dyn Fn(&str),
 }
@@ -140,6 +143,11 @@ impl ChainResolver<'_> {
         chain_settings::store(settings, &mut brought);
         brought.inflation = inflation::custom_rates(args, notify);
         likeness::apply(args, &plan.features, &mut brought, notify);
+        if let Some(file) = self.node_binary
+            && let Some(notice) = node_build::fit_gates(file, plan, &mut brought)?
+        {
+            notify(&notice);
+        }
         if args.fork.fork.is_some() {
             fork_gates::notices(args, plan, &brought, self.gate_doubt.as_ref())
                 .iter()

@@ -6,6 +6,7 @@
 mod chain;
 mod fork_gates;
 mod likeness;
+mod node_build;
 mod plan;
 pub(crate) mod ports;
 pub(crate) mod remembered;
@@ -146,6 +147,7 @@ impl LocalnetSpec {
             source,
             gate_doubt,
             watched,
+            node_binary: run.node_binary.as_deref(),
             progress,
             notify,
         };

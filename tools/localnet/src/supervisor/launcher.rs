@@ -1,7 +1,8 @@
 //! Gives a node its ports and its command line, and starts its process.
 
-use super::{agave_node, binary, damage, node_process::NodeProcess, registry::Registry};
+use super::{agave_node, damage, node_process::NodeProcess, registry::Registry};
 use crate::{
+    binary,
     directory::{
         roster::{self, Roster},
         setups,

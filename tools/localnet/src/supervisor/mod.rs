@@ -14,7 +14,6 @@
 mod advisories;
 pub mod agave;
 mod agave_node;
-mod binary;
 mod clients;
 pub(crate) mod clock_wait;
 mod damage;

@@ -1,7 +1,10 @@
 //! Changes the build and the settings of single nodes.
 
-use super::{binary, launcher::Boot, localnet::Localnet, registry::Registry};
-use crate::directory::setups::{self, BINARY_VARIABLE};
+use super::{launcher::Boot, localnet::Localnet, registry::Registry};
+use crate::{
+    binary,
+    directory::setups::{self, BINARY_VARIABLE},
+};
 use anyhow::{Context as _, bail, ensure};
 use std::path::Path;
 use sundog_console::cluster::setup::{NodeSetup, SetupChange};

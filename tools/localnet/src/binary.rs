@@ -1,19 +1,21 @@
-//! Asks a `sundog` binary what it is, and which flags its validator takes.
+//! Asks a `sundog` binary what it is, which flags its validator takes, and which feature gates it has.
 
 use anyhow::{Context as _, bail, ensure};
+use serde::Deserialize;
 use std::{
     io::{Read as _, Seek as _},
     path::Path,
     process::{Command, Stdio},
     time::{Duration, Instant},
 };
+use sundog_runtime::Rules;
 use sundog_types::quote::quote;
 
 /// Sundog answers within milliseconds, but the file may be another program that never ends.
 const ANSWER_WAIT: Duration = Duration::from_secs(20);
 const POLL_EVERY: Duration = Duration::from_millis(1);
-/// The rest of an answer is not read.
-const ANSWER_BYTES_MAX: u64 = 4_096;
+/// The rest of an answer is not read. The longest is the list of feature gates, with about 200 bytes for each.
+const ANSWER_BYTES_MAX: u64 = 1 << 20;
 /// A flag that the supervisor cannot do without. The oldest builds lack it.
 const REQUIRED_FLAG: &str = "--supervisor-rpc";
 
@@ -21,17 +23,39 @@ const REQUIRED_FLAG: &str = "--supervisor-rpc";
 struct Answer {
     is_success: bool,
     first_line: String,
+    output: Vec<u8>,
+}
+
+/// A row of `sundog features --json`.
+#[derive(Deserialize)]
+pub(crate) struct ListedGate {
+    pub address: String,
+    /// Whether that build activates it on a new chain.
+    pub active: bool,
+    /// Text, because a later build may have kinds of support that this one lacks.
+    support: String,
+}
+
+impl ListedGate {
+    pub(crate) fn is_implemented(&self) -> bool {
+        self.support != "unsupported"
+    }
+}
+
+#[derive(Deserialize)]
+struct GateList {
+    features: Vec<ListedGate>,
 }
 
 /// What `binary` prints for `--version`, such as `sundog 0.1.0 (80887be0)`.
-pub(super) fn version(binary: &Path) -> anyhow::Result<String> {
+pub(crate) fn version(binary: &Path) -> anyhow::Result<String> {
     let answer = ask(binary, &["--version"])?;
     ensure!(answer.is_success, "{} is not a `sundog` binary", binary.display());
     Ok(answer.first_line)
 }
 
 /// Checks that `binary` can run a node of this localnet with these further flags.
-pub(super) fn check(binary: &Path, flags: &[String]) -> anyhow::Result<()> {
+pub(crate) fn check(binary: &Path, flags: &[String]) -> anyhow::Result<()> {
     let shown = binary.display();
     ensure!(
         version(binary)?.starts_with("sundog "),
@@ -55,8 +79,21 @@ pub(super) fn check(binary: &Path, flags: &[String]) -> anyhow::Result<()> {
     }
 }
 
+/// The feature gates that `binary` knows under these rules.
+pub(crate) fn gates(binary: &Path, rules: Rules) -> anyhow::Result<Vec<ListedGate>> {
+    let answer = ask(binary, &["features", "--json", "--rules", &rules.to_string()])?;
+    let list: GateList = serde_json::from_slice(&answer.output).with_context(|| {
+        format!(
+            "{} does not list its feature gates: {}",
+            binary.display(),
+            answer.first_line
+        )
+    })?;
+    Ok(list.features)
+}
+
 /// Whether the validator of `binary` knows a flag. An unknown one is an error before `--help` is reached.
-pub(super) fn takes(binary: &Path, flag: &str) -> anyhow::Result<bool> {
+pub(crate) fn takes(binary: &Path, flag: &str) -> anyhow::Result<bool> {
     Ok(ask(binary, &["validator", flag, "--help"])?.is_success)
 }
 
@@ -98,5 +135,6 @@ fn ask(binary: &Path, words: &[&str]) -> anyhow::Result<Answer> {
     Ok(Answer {
         is_success: status.success(),
         first_line,
+        output: bytes,
     })
 }

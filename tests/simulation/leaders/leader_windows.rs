@@ -1,7 +1,7 @@
 //! Leader windows: which leader waits for which, what a dead leader costs, and which nodes make no block in their own
 //! slots.
 
-use crate::support::{PATIENCE, finalized, holds, identity, root, run_for, run_to_root, sample, three};
+use crate::support::{PATIENCE, clock, finalized, holds, identity, root, run_for, run_to_root, sample, three};
 use solana_signer::Signer as _;
 use std::{collections::BTreeSet, time::Duration};
 use sundog_sim::{Network, World, WorldConfig};
@@ -251,7 +251,13 @@ fn a_restarted_node_leads_only_after_catching_up_and_landing_a_vote() {
 
 #[test]
 fn blocks_far_beyond_the_root_hold_only_votes_until_it_advances() {
-    let mut world = quick(808);
+    for seed in sample(1, 808..816) {
+        payment_waits_for_the_root(seed);
+    }
+}
+
+fn payment_waits_for_the_root(seed: u64) {
+    let mut world = quick(seed);
     run_to_root(&mut world, 8);
     world.kill(0);
     let stands = root(&world, 1).max(root(&world, 2));
@@ -282,7 +288,7 @@ fn blocks_far_beyond_the_root_hold_only_votes_until_it_advances() {
     let to = Pubkey::new_from_array([77; 32]);
     let pay = |world: &mut World| {
         let (_, blockhash) = balance(world, 1, &to);
-        let transfer = payments::transfer(&World::faucet(808), &to, 5_000_000, blockhash);
+        let transfer = payments::transfer(&World::faucet(seed), &to, 5_000_000, blockhash);
         let bytes: bytes::Bytes = bincode::serialize(&transfer).expect("a transaction serialises").into();
         for host in [1, 2] {
             world.submit(host, vec![bytes.clone()]);
@@ -296,27 +302,35 @@ fn blocks_far_beyond_the_root_hold_only_votes_until_it_advances() {
     run_to_root(&mut world, at);
     pay(&mut world);
     let paid = world.run_until(Duration::from_secs(20), |world| balance(world, 1, &to).0 > 0);
-    assert!(paid, "the root moved, and it lands: {:?}", world.outcome());
+    assert!(paid, "seed {seed}: the root moved, and it lands: {:?}", world.outcome());
     holds(&world);
 }
 
 #[test]
 fn a_node_that_leads_before_it_hears_any_vote_stops_leading_if_it_never_votes() {
-    let mut world = quick(916);
-    run_to_root(&mut world, 8);
-    let (tip, _) = away(&mut world, (20, false));
-    world.wire.kept = Some(Vec::new());
-    assert!(
-        world.run_until(PATIENCE, |world| finalized(world, 0) >= tip.get() + 150),
-        "{:?}",
-        world.outcome()
-    );
-    let made = own(&world, 2);
-    assert!(
-        made.last().is_some_and(|last| last.get() < tip.get() + 20),
-        "it came back at {tip} and made {made:?}"
-    );
-    holds(&world);
+    for seed in sample(1, 916..920) {
+        let mut world = quick(seed);
+        run_to_root(&mut world, 8);
+        let (tip, _) = away(&mut world, (20, false));
+
+        // Cut off, it hears no vote, and leads once it has given up waiting for its peers.
+        world.part(&[&[0, 1], &[2]]);
+        let has_led = |world: &World| {
+            let newest = world.hosts[2].observed.blocks.keys().next_back();
+            newest.is_some_and(|slot| *slot > tip && leads(world, *slot) == 2)
+        };
+        assert!(world.run_until(PATIENCE, has_led), "seed {seed}: {:?}", world.outcome());
+
+        world.heal();
+        let healed_at = clock(&world);
+        run_to_root(&mut world, healed_at + 8);
+
+        world.wire.kept = Some(Vec::new());
+        let window = next_window(&world, 2, 8);
+        run_to_root(&mut world, window.get() + 4);
+        assert_eq!(own(&world, 2), BTreeSet::new(), "seed {seed}: it skips {window}");
+        holds(&world);
+    }
 }
 
 #[test]

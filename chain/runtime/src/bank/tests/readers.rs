@@ -7,7 +7,7 @@ use solana_account::{Account, AccountSharedData};
 use solana_sdk_ids::bpf_loader_upgradeable;
 use std::sync::Mutex;
 use sundog_types::{
-    lock,
+    lock, sbpf,
     search::{Key, Measure, Rank, Search, TOKEN_PROGRAMS},
 };
 
@@ -20,6 +20,8 @@ const PROGRAM: Pubkey = address(50);
 const BUFFER: Pubkey = address(51);
 /// Room for a few blocks, each of which writes some 150 KB of sysvars.
 const SMALL_LOG_BYTES: usize = 1 << 20;
+/// Each has a program cache of its own. Only the 4.4 cache compares an entry with the program's account.
+const BOTH_RULES: [Rules; 2] = [Rules::V3_1, Rules::V4_4];
 
 type Holders = BTreeMap<Pubkey, AccountSharedData>;
 
@@ -105,16 +107,28 @@ impl Store for Interrupted {
 
 /// The written root of a new chain. It has no cache, so that reads reach the store.
 fn new_chain(undo_bytes: usize) -> (Arc<Interrupted>, Arc<Bank>) {
+    new_chain_under(Rules::V4_4, undo_bytes)
+}
+
+/// A program that returns `code`, in a version that these rules let users deploy.
+fn returning(rules: Rules, code: u8) -> Vec<u8> {
+    match rules {
+        Rules::V3_1 => sbpf::elf_v0(&[sbpf::set(0, code.into()), sbpf::EXIT]),
+        Rules::V4_4 => v3_program(code),
+    }
+}
+
+fn new_chain_under(rules: Rules, undo_bytes: usize) -> (Arc<Interrupted>, Arc<Bank>) {
     let mut genesis = localnet(8_192);
     genesis
         .brought
-        .extend(program_accounts(PROGRAM, &v3_program(1), Some(FAUCET)));
+        .extend(program_accounts(PROGRAM, &returning(rules, 1), Some(FAUCET)));
     let buffer = Account {
-        data: [&[1, 0, 0, 0, 1][..], FAUCET.as_ref(), &v3_program(2)].concat(),
+        data: [&[1, 0, 0, 0, 1][..], FAUCET.as_ref(), &returning(rules, 2)].concat(),
         ..Account::empty(1_000_000_000, &bpf_loader_upgradeable::ID)
     };
     genesis.brought.insert(BUFFER, buffer);
-    let config = genesis.build(&keyed(Rules::V4_4, &genesis)).unwrap();
+    let config = genesis.build(&keyed(rules, &genesis)).unwrap();
 
     let store = Arc::<Interrupted>::default();
     let accounts = RootedAccounts::with_capacity(Arc::<Interrupted>::clone(&store), 0).with_undo_capacity(undo_bytes);
@@ -513,35 +527,45 @@ fn call(bank: &Bank) -> Result<(), TransactionError> {
 
 #[test]
 fn an_old_bank_simulates_a_program_as_it_was_before_a_rooted_upgrade() {
-    let (_, old) = new_chain(UNDO_BYTES_MAX);
-    let mut root = upgrade(&old);
-    for _ in 0..4 {
-        root = root_blocks(&root, 1);
-        assert_eq!([call(&old), call(&root)], [custom(1), custom(2)]);
+    for rules in BOTH_RULES {
+        let (_, old) = new_chain_under(rules, UNDO_BYTES_MAX);
+        let mut root = upgrade(&old);
+        for _ in 0..4 {
+            root = root_blocks(&root, 1);
+            assert_eq!([call(&old), call(&root)], [custom(1), custom(2)]);
+        }
     }
 }
 
 #[test]
 fn a_simulation_on_an_abandoned_fork_leaves_its_upgrade_out_of_the_roots_programs() {
-    let (_, parent) = new_chain(UNDO_BYTES_MAX);
-    let abandoned = finish(next(&upgrade(&parent)));
-    let root = root_blocks(&finish(Bank::child(&parent, Slot::new(10), NODE)), 3);
-    assert_eq!([call(&abandoned), call(&root)], [custom(2), custom(1)]);
+    for rules in BOTH_RULES {
+        let (_, parent) = new_chain_under(rules, UNDO_BYTES_MAX);
+        let abandoned = finish(next(&upgrade(&parent)));
+        let root = root_blocks(&finish(Bank::child(&parent, Slot::new(10), NODE)), 3);
+        assert_eq!([call(&abandoned), call(&root)], [custom(2), custom(1)]);
+    }
 }
 
 #[test]
 fn two_versions_of_a_block_do_not_see_each_others_upgrades() {
-    let (_, parent) = new_chain(UNDO_BYTES_MAX);
-    let dumped = finish(next(&upgrade(&parent)));
-    let kept = finish(next(&finish(next(&parent))));
-    assert_eq!(dumped.slot(), kept.slot());
-    assert_eq!([call(&dumped), call(&kept)], [custom(2), custom(1)]);
+    for rules in BOTH_RULES {
+        let (_, parent) = new_chain_under(rules, UNDO_BYTES_MAX);
+        let dumped = finish(next(&upgrade(&parent)));
+        let kept = finish(next(&finish(next(&parent))));
+        assert_eq!(dumped.slot(), kept.slot());
+        assert_eq!([call(&dumped), call(&kept)], [custom(2), custom(1)]);
+    }
 }
 
 #[test]
 fn an_upgrade_may_be_rooted_at_any_point_of_a_simulation() {
+    BOTH_RULES.into_iter().for_each(root_an_upgrade_at_every_point);
+}
+
+fn root_an_upgrade_at_every_point(rules: Rules) {
     for number in 0.. {
-        let (store, old) = new_chain(UNDO_BYTES_MAX);
+        let (store, old) = new_chain_under(rules, UNDO_BYTES_MAX);
         let upgraded = upgrade(&old);
         let work = move || assert_eq!(call(&root_blocks(&upgraded, 3)), custom(2));
         let Some(result) = store.once_during(number, work, || call(&old)) else {
@@ -553,8 +577,12 @@ fn an_upgrade_may_be_rooted_at_any_point_of_a_simulation() {
 
 #[test]
 fn a_simulation_that_expires_at_any_point_fails_and_leaves_the_roots_programs_intact() {
+    BOTH_RULES.into_iter().for_each(expire_a_simulation_at_every_point);
+}
+
+fn expire_a_simulation_at_every_point(rules: Rules) {
     for number in 0.. {
-        let (store, old) = new_chain(0);
+        let (store, old) = new_chain_under(rules, 0);
         let tip = finish(next(&finish(next(&finish(next(&old))))));
         let rooted = tip.parent().unwrap();
         let work = move || {

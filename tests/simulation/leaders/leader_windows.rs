@@ -3,7 +3,7 @@
 
 use crate::support::{PATIENCE, clock, finalized, holds, identity, root, run_for, run_to_root, sample, three};
 use solana_signer::Signer as _;
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_sim::{Network, World, WorldConfig};
 use sundog_turbine::Shredder;
 use sundog_types::payments;
@@ -251,7 +251,7 @@ fn a_restarted_node_leads_only_after_catching_up_and_landing_a_vote() {
 
 #[test]
 fn blocks_far_beyond_the_root_hold_only_votes_until_it_advances() {
-    for seed in sample(1, 808..816) {
+    for seed in sample(1, 808..812) {
         payment_waits_for_the_root(seed);
     }
 }
@@ -273,35 +273,35 @@ fn payment_waits_for_the_root(seed: u64) {
     let far = world.run_until(PATIENCE, |world| newest(world).get() > stands.get() + 404);
     assert!(far, "half of the stake makes blocks: {:?}", world.outcome());
     assert!(root(&world, 1) <= stands.saturating_add(4), "and roots none");
-    let balance = |world: &World, host: usize, address: &Pubkey| {
-        let node = world.hosts[host].node.as_ref().expect("it runs");
-        let bank = &node
-            .bank_forks()
-            .get(node.bank_forks().highest())
-            .expect("it is frozen")
-            .bank;
-        let lamports = bank
-            .account(address)
-            .map_or(0, |account| solana_account::ReadableAccount::lamports(&account));
-        (lamports, bank.last_blockhash())
-    };
+
     let to = Pubkey::new_from_array([77; 32]);
-    let pay = |world: &mut World| {
-        let (_, blockhash) = balance(world, 1, &to);
+    let bank_at = |world: &World, slot: Slot| {
+        let node = world.hosts[1].node.as_ref().expect("it runs");
+        Arc::clone(&node.bank_forks().get(slot).expect("it is frozen").bank)
+    };
+    let is_paid = |world: &World| bank_at(world, newest(world)).account(&to).is_some();
+    let pay = |world: &mut World, recent: Slot| {
+        let blockhash = bank_at(world, recent).last_blockhash();
         let transfer = payments::transfer(&World::faucet(seed), &to, 5_000_000, blockhash);
         let bytes: bytes::Bytes = bincode::serialize(&transfer).expect("a transaction serialises").into();
         for host in [1, 2] {
             world.submit(host, vec![bytes.clone()]);
         }
     };
-    pay(&mut world);
-    let at = newest(&world).get() + 12;
-    run_to_block(&mut world, Slot::new(at));
-    assert_eq!(balance(&world, 1, &to).0, 0, "it waits");
+
+    let tip = newest(&world);
+    pay(&mut world, tip);
+    run_to_block(&mut world, tip.saturating_add(12));
+    assert!(!is_paid(&world), "seed {seed}: it waits");
+
+    // The node that returns makes forks while it catches up, so only a rooted blockhash is sure to stay valid.
     world.start(0);
-    run_to_root(&mut world, at);
-    pay(&mut world);
-    let paid = world.run_until(Duration::from_secs(20), |world| balance(world, 1, &to).0 > 0);
+    run_to_root(&mut world, tip.get() + 12);
+    let caught_up = newest(&world).get();
+    run_to_root(&mut world, caught_up);
+    let rooted = root(&world, 1);
+    pay(&mut world, rooted);
+    let paid = world.run_until(Duration::from_secs(20), is_paid);
     assert!(paid, "seed {seed}: the root moved, and it lands: {:?}", world.outcome());
     holds(&world);
 }

@@ -4,16 +4,16 @@ use super::with_context;
 use crate::{
     chain::{BankView, Chain},
     commitment::Commitment,
-    error::{IDENTITY_NOT_SCHEDULED, RpcError},
+    error::RpcError,
     params::{Params, bank_of, parse_address},
     text::Writer,
 };
 use serde_json::{Value, json};
 use solana_account::ReadableAccount as _;
-use solana_rpc_client_types::config::{RpcBlockProductionConfig, RpcContextConfig, RpcLeaderScheduleConfig};
+use solana_rpc_client_types::config::{RpcBlockProductionConfig, RpcContextConfig};
 use solana_sdk_ids::sysvar;
 use solana_slot_history::{Check, SlotHistory};
-use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
+use std::{collections::BTreeMap, ops::RangeInclusive};
 use sundog_types::{Epoch, Pubkey, Slot, compact::CompactCollect, schedule::LeaderSchedule};
 
 /// The most slots in one request for leaders.
@@ -90,65 +90,12 @@ pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params, text: &mut
     })
 }
 
-/// `getLeaderSchedule`
-pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
-    params.arity(0, 2)?;
-    let (slot, config): (Option<u64>, RpcLeaderScheduleConfig) = if params.is_object(0) {
-        (None, params.config(0)?)
-    } else {
-        (params.take(0)?, params.config(1)?)
-    };
-    let only = config.identity.as_deref().map(parse_address).transpose()?;
-    let slot = slot.map_or_else(|| chain.bank(Commitment::of(config.commitment)).slot(), Slot::new);
-    let leaders = chain.leaders();
-    let epochs = leaders.epoch_schedule();
-    let epoch = leaders.epoch(slot).get();
-    let first = Slot::new(epochs.get_first_slot_in_epoch(epoch));
-    let timeline = chain.timeline();
-    // After time travel, an epoch's slots lie in more than one of the ledger's epochs.
-    let mut schedules = BTreeMap::new();
-    let mut by_key = BTreeMap::<Pubkey, Vec<u64>>::new();
-    for index in 0..epochs.get_slots_in_epoch(epoch) {
-        let slot = timeline.ledger_slot_from(first.saturating_add(index));
-        let (epoch, at) = epochs.get_epoch_and_slot_index(slot.get());
-        let by_vote_account = config.key_by_vote_account == Some(true);
-        let known = schedules
-            .entry(epoch)
-            .or_insert_with(|| keyed_schedule(chain, Epoch::new(epoch), by_vote_account));
-        let Some([identities, keys]) = known else { continue };
-        if let Some(key) = keys.get(at).filter(|_| only.is_none() || only == identities.get(at)) {
-            by_key.entry(key).or_default().push(index);
-        }
-    }
-    if schedules.values().all(Option::is_none) {
-        return text.raw("null");
-    }
-    if let Some(identity) = only.filter(|_| by_key.is_empty() && !chain.node().follows_3_1()) {
-        let message = format!("Node {identity} was not in the leader schedule for specified epoch");
-        return Err(RpcError::new(IDENTITY_NOT_SCHEDULED, message));
-    }
-    text.json(&by_name(by_key))
-}
-
 /// Encodes each key once, instead of once for each slot.
-fn by_name<T>(by_key: BTreeMap<Pubkey, T>) -> BTreeMap<String, T> {
+pub(super) fn by_name<T>(by_key: BTreeMap<Pubkey, T>) -> BTreeMap<String, T> {
     by_key
         .into_iter()
         .map(|(key, value)| (key.to_string(), value))
         .collect_map()
-}
-
-/// The leaders of one of the ledger's epochs, and the keys that a response names them by.
-fn keyed_schedule(chain: &dyn Chain, epoch: Epoch, by_vote_account: bool) -> Option<[Arc<LeaderSchedule>; 2]> {
-    let schedule = Arc::clone(chain.leaders().schedule(epoch)?);
-    if !by_vote_account {
-        return Some([Arc::clone(&schedule), schedule]);
-    }
-    let stakes = Commitment::ALL
-        .into_iter()
-        .find_map(|level| chain.bank(level).epoch_stakes(epoch))?;
-    let keys = Arc::new(LeaderSchedule::of_vote_accounts(epoch, schedule.len(), &stakes));
-    Some([schedule, keys])
 }
 
 /// `getBlockProduction`

@@ -10,6 +10,7 @@ mod cluster;
 pub(crate) use cluster::get_version;
 mod epoch;
 mod inflation;
+mod leader_schedule;
 mod proofs;
 pub(crate) mod providers;
 mod send;
@@ -81,7 +82,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ),
     ("getLargestAccounts", Short(accounts::get_largest_accounts)),
     ("getLatestBlockhash", Short(bank::get_latest_blockhash)),
-    ("getLeaderSchedule", Long(epoch::get_leader_schedule)),
+    ("getLeaderSchedule", Long(leader_schedule::get_leader_schedule)),
     ("getMaxRetransmitSlot", Short(cluster::get_max_retransmit_slot)),
     ("getMaxShredInsertSlot", Short(cluster::get_max_shred_insert_slot)),
     ("getMinimumBalanceForRentExemption", Short(bank::get_minimum_balance)),

@@ -157,11 +157,12 @@ fn the_leader_schedule_lasts_until_half_of_the_stake_is_back() {
     holds(&world);
 }
 
-/// A validator that replays blocks without voting looks like one that is locked out, and needs more of them.
+/// For 64 slots, a validator that replays blocks without voting looks like one that is locked out and needs more of
+/// them. This schedule is only one epoch ahead, and the votes stop just before the next one would become known.
 #[test]
 fn a_cluster_that_runs_out_of_leaders_says_so() {
     let mut world = world(931, 64, STAKES);
-    run_to_root(&mut world, 8);
+    assert!(world.run_until(PATIENCE, |world| world.clock_slot().get() >= 62));
     world
         .act(&"withhold 0 votes".parse::<Order>().expect("a command").verb)
         .expect("node 0 runs");

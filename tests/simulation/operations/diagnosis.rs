@@ -157,6 +157,9 @@ fn a_healed_partition_waits_for_a_lockout_and_needs_no_command() {
 fn an_outage_that_outlasts_a_short_leader_schedule_needs_no_hard_fork() {
     for (cluster, fault) in [
         (String::new(), "kill 1; kill 2"),
+        // Node 1 replays every block, and never votes.
+        (String::new(), "stop 1; lose 1 tower; restart 1; kill 2"),
+        (String::new(), "withhold 1 votes; kill 2"),
         (format!("nodes = 1\n{ALPENGLOW}"), "skip 0"),
     ] {
         let mut operator = Operator::new(&format!("slots-per-epoch = 32\n{cluster}"));
@@ -165,19 +168,6 @@ fn an_outage_that_outlasts_a_short_leader_schedule_needs_no_hard_fork() {
         let fixes = Vec::from_iter(operator.recover(fault).into_iter().flat_map(|diagnosis| diagnosis.fix));
         assert!(!fixes.concat().contains("--hard-fork"), "{fault}: {fixes:?}");
     }
-}
-
-#[test]
-fn a_cluster_that_ran_out_of_leaders_needs_a_hard_fork() {
-    let mut operator = Operator::new("slots-per-epoch = 32");
-    operator.run("withhold 1 votes; kill 2");
-    let halt = operator.wait(260);
-    assert_eq!(halt.causes[0].cause, Cause::NoLeaderSchedule, "{halt:#}");
-    assert_eq!(
-        halt.fix[1..],
-        ["sundog localnet restart 2", "sundog localnet restart --hard-fork"]
-    );
-    assert_eq!(operator.recover("no leaders").len(), 1);
 }
 
 /// The timeouts grow as the schedule runs out, so this takes hours of virtual time.

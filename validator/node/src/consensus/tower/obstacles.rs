@@ -50,7 +50,7 @@ impl TowerBft {
         } else if chain.clock.slots_waited_for_reserve() >= STALLED_SLOTS && self.is_saving_slots(chain) {
             obstacle(
                 Cause::Propagation,
-                "the leader schedule is short, and too little stake has the last blocks",
+                "the leader schedule is short, and too little voting stake has the last blocks",
             )
         } else if needs_vote && self.first_vote.must_wait(chain.now, chain.clock.slot_time()) {
             obstacle(Cause::Starting, "none of its votes has landed since it started")

@@ -15,6 +15,8 @@ use sundog_types::{
 
 /// The most blocks that a fork grows beyond what a supermajority has replayed. Votes for them lock out for 16 slots.
 const UNSEEN_BLOCKS_MAX: usize = 4;
+/// The vote threshold interrupts a validator's votes on its own fork for far fewer slots than this.
+const SILENT_SLOTS_MAX: u64 = 64;
 /// The most staked nodes whose progress is kept. Any others count only by their votes.
 const NODES_MAX: usize = sundog_gulfstream::VOTERS_MAX;
 
@@ -73,8 +75,10 @@ impl Reserve {
         for (account, voter) in &stakes.by_vote_account {
             let voted = votes.latest.get(account);
             let reached = self.announced.get(&voter.node).max(voted);
-            if voter.node == chain.config.identity || reached >= Some(&oldest.bank.slot()) {
-                caught_up.push((voted.copied().unwrap_or_default(), voter.stake));
+            let has_oldest = voter.node == chain.config.identity || reached >= Some(&oldest.bank.slot());
+            let last_vote = voted.copied().unwrap_or_default();
+            if has_oldest && !has_stopped_voting(last_vote, tip, chain) {
+                caught_up.push((last_vote, voter.stake));
             }
         }
 
@@ -95,6 +99,14 @@ impl Reserve {
             *highest = slot.max(*highest);
         }
     }
+}
+
+/// Whether a validator last voted on the fork of `tip`, and long ago. It waits for neither a lockout nor a switch proof,
+/// so more blocks will not make it vote. The schedule is kept for when it is repaired, or absent stake returns.
+fn has_stopped_voting(last_vote: Slot, tip: Slot, chain: &ChainView<'_>) -> bool {
+    // This node may have started after the validator's last vote.
+    let since = last_vote.max(chain.root);
+    tip > since.saturating_add(SILENT_SLOTS_MAX) && chain.forks.ancestor_not_above(tip, since) == Some(since)
 }
 
 /// Whether these voters are split over two forks, and neither side has the stake for a switch proof. More blocks cannot
@@ -206,6 +218,18 @@ mod tests {
         let voters = [1, 2].map(|slot| (Slot::new(slot), total * 3 / 10));
         let is_tied_on = |tip| is_tied(Slot::new(tip), voters.to_vec(), total, &fixture.chain());
         assert_eq!([3, 4].map(is_tied_on), [true, false]);
+    }
+
+    #[test]
+    fn a_validator_has_stopped_voting_after_64_silent_slots_on_the_leaders_own_fork() {
+        let mut fixture = Fixture::new(&[1_000]);
+        for (slot, parent) in [(1, 0), (2, 0), (65, 1), (66, 65), (70, 66)] {
+            assert!(fixture.forks.insert(empty_block(&fixture.forks, slot, parent)));
+        }
+        let has_stopped = |vote, tip| has_stopped_voting(Slot::new(vote), Slot::new(tip), &fixture.chain());
+
+        assert_eq!([has_stopped(1, 65), has_stopped(1, 66)], [false, true]);
+        assert!(!has_stopped(2, 70), "it may be waiting for a switch proof");
     }
 
     #[test]

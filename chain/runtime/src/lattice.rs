@@ -3,7 +3,7 @@
 
 use rayon::prelude::*;
 use solana_account::{AccountSharedData, ReadableAccount as _};
-use solana_lattice_hash::lt_hash::LtHash;
+use solana_lattice_hash::{batch::Accumulator, lt_hash::LtHash};
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use sundog_types::{Pubkey, header::LatticeSum};
 
@@ -41,17 +41,21 @@ impl Lattice {
     /// the order of a sum does not matter, threads may share the work.
     pub(crate) fn apply<'a>(&mut self, count: usize, change: &(dyn Fn(usize) -> Change<'a> + Sync)) {
         let sum = |places: Range<usize>| {
-            let mut sum = LtHash::identity();
+            // An accumulator hashes eight or sixteen accounts at once, but can only add.
+            let mut added = Accumulator::new();
+            let mut removed = Accumulator::new();
             for (key, before, after) in places.map(change) {
-                if before.as_ref() != Some(after) {
-                    if let Some(old) = before.and_then(|before| element(key, &before)) {
-                        sum.mix_out(&old);
-                    }
-                    if let Some(new) = element(key, after) {
-                        sum.mix_in(&new);
-                    }
+                if before.as_ref() == Some(after) {
+                    continue;
                 }
+                if let Some(before) = &before {
+                    accumulate(&mut removed, key, before);
+                }
+                accumulate(&mut added, key, after);
             }
+
+            let mut sum = added.into_lt_hash();
+            sum.mix_out(&removed.into_lt_hash());
             sum
         };
         let threads = rayon::current_num_threads();
@@ -95,19 +99,19 @@ impl Lattice {
     }
 }
 
-/// What an account adds to the sum. An account without lamports adds nothing.
-fn element(key: &Pubkey, account: &AccountSharedData) -> Option<LtHash> {
+/// Adds an account to a sum. An account without lamports adds nothing.
+fn accumulate(sum: &mut Accumulator, key: &Pubkey, account: &AccountSharedData) {
     if account.lamports() == 0 {
-        return None;
+        return;
     }
 
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&account.lamports().to_le_bytes());
-    hasher.update(account.data());
-    hasher.update(&[u8::from(account.executable())]);
-    hasher.update(account.owner().as_ref());
-    hasher.update(key.as_ref());
-    Some(LtHash::with(&hasher))
+    let mut message = sum.start_message();
+    message.add_part(&account.lamports().to_le_bytes());
+    message.add_part(account.data());
+    message.add_part(&[u8::from(account.executable())]);
+    message.add_part(account.owner().as_ref());
+    message.add_part(key.as_ref());
+    message.finish();
 }
 
 /// The elements that a few large accounts last added to a sum, so that removing them again takes no hashing.
@@ -163,6 +167,22 @@ impl Paged {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn many_accounts_at_once_give_the_sum_of_their_blake3_hashes() {
+        let account = |length: usize| AccountSharedData::new_with_data(1, vec![7; length], &Pubkey::default());
+        // Their hashed bytes end on both sides of every block and of the chunk, where the batches change method.
+        let accounts = Vec::from_iter((0..1_100).map(|length| (Pubkey::new_unique(), account(length))));
+
+        let mut expected = Lattice::default();
+        for (key, account) in &accounts {
+            let bytes = [&1_u64.to_le_bytes(), account.data(), &[0; 33], key.as_ref()].concat();
+            expected.0.mix_in(&LtHash::with(blake3::Hasher::new().update(&bytes)));
+        }
+        let mut sum = Lattice::default();
+        sum.apply(accounts.len(), &|index| (&accounts[index].0, None, &accounts[index].1));
+        assert_eq!(sum, expected);
+    }
 
     #[test]
     fn a_remembered_element_is_used_only_for_the_same_account() {

@@ -70,8 +70,8 @@ mod undo;
 
 pub use accounts::RootedAccounts;
 pub use bank::{
-    Bank, DestakeError, Executed, MarkerError, RestoreError, Shortfall, Simulation, VoteAccount, destaking_blockhash,
-    snapshot,
+    Bank, DestakeError, Executed, MarkerError, Outcomes, RestoreError, Shortfall, Simulation, VoteAccount,
+    destaking_blockhash, snapshot,
 };
 pub use genesis::GenesisConfig;
 pub use inflation::InflationRate;
@@ -79,5 +79,5 @@ pub use rules::Rules;
 pub use status_cache::{STATUS_BLOCKS_MAX, Status};
 #[doc(inline)]
 pub use svm::Quote;
-pub use transaction::{verify_messages, verify_signatures};
+pub use transaction::{message_hashes, verify_messages, verify_signatures};
 pub use undo::{Expired, UNDO_BYTES_MAX};

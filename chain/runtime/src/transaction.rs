@@ -1,4 +1,4 @@
-//! The address lookup tables and the signatures of transactions.
+//! The address lookup tables, message hashes and signatures of transactions.
 
 use rayon::prelude::*;
 use solana_address_lookup_table_interface::state::{AddressLookupTable, LookupTableMeta};
@@ -6,13 +6,16 @@ use solana_message::v0::{LoadedAddresses, MessageAddressTableLookup};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::AddressLoaderError;
 use sundog_types::{
-    Pubkey,
+    Hash, Pubkey,
+    entry::WireTransaction,
     sign::{Verifier, impersonation},
 };
 
-/// Transactions whose signatures are verified together. A batch takes a few milliseconds at most, so that threads can share
+/// Transactions whose signatures are verified together. A batch takes about a millisecond, so that many threads can share
 /// the work of a block.
-const VERIFIED_TOGETHER: usize = 128;
+const VERIFIED_TOGETHER: usize = 32;
+/// Hashing a message takes under a microsecond, and a thread should get at least this many.
+const HASHED_TOGETHER_MIN: usize = 512;
 
 /// Picks the addresses that a lookup refers to from a lookup table's data (protocol/banks.md#lookups).
 ///
@@ -55,6 +58,13 @@ pub(crate) fn pick(
     })
 }
 
+/// The hash of each transaction's message, on as many threads as are worth waking.
+#[must_use]
+pub fn message_hashes(transactions: &[WireTransaction<'_>]) -> Vec<Hash> {
+    let transactions = transactions.par_iter().with_min_len(HASHED_TOGETHER_MIN);
+    transactions.map(WireTransaction::message_hash).collect()
+}
+
 /// Checks all signatures of the transactions, on as many threads as are free. The error is the index of the first
 /// transaction that is not signed by all its signers. The verifier remembers transactions that this node already
 /// verified, from a client or in another block.
@@ -74,7 +84,7 @@ pub fn verify_signatures(
         .collect();
     verify_messages(
         authority,
-        transactions,
+        &Vec::from_iter(transactions),
         &messages.iter().map(Vec::as_slice).collect::<Vec<_>>(),
         verifier,
     )
@@ -86,15 +96,14 @@ pub fn verify_signatures(
 /// As [`verify_signatures`].
 pub fn verify_messages(
     authority: Option<Pubkey>,
-    transactions: &[VersionedTransaction],
+    transactions: &[&VersionedTransaction],
     messages: &[&[u8]],
     verifier: &Verifier,
 ) -> Result<(), usize> {
     let mut start = 0;
     while let Some(index) = first_unsigned(&transactions[start..], &messages[start..], verifier) {
         start += index;
-        if !authority.is_some_and(|authority| impersonation::is_authorized(&authority, &transactions[start], verifier))
-        {
+        if !authority.is_some_and(|authority| impersonation::is_authorized(&authority, transactions[start], verifier)) {
             return Err(start);
         }
         start += 1;
@@ -102,7 +111,7 @@ pub fn verify_messages(
     Ok(())
 }
 
-fn first_unsigned(transactions: &[VersionedTransaction], messages: &[&[u8]], verifier: &Verifier) -> Option<usize> {
+fn first_unsigned(transactions: &[&VersionedTransaction], messages: &[&[u8]], verifier: &Verifier) -> Option<usize> {
     if transactions.len() < 2 * VERIFIED_TOGETHER {
         return verifier.first_unsigned(transactions, messages);
     }

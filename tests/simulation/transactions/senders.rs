@@ -151,7 +151,7 @@ fn congestion_keeps_a_cheap_write_out_of_every_leaders_blocks_and_the_reported_p
             [&too_low, &enough].map(|each| encode_transaction(each).into()).to_vec(),
         );
         run_for(&mut world, Duration::from_secs(4));
-        assert!(has_landed(&world, &enough) && !has_landed(&world, &too_low));
+        assert_eq!([&enough, &too_low].map(|each| has_landed(&world, each)), [true, false]);
     }
 }
 

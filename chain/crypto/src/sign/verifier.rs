@@ -7,7 +7,10 @@ use crate::{
     kernel::sha256,
 };
 use solana_transaction::versioned::VersionedTransaction;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::{
+    borrow::Borrow,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
 
 /// The most valid signatures remembered: ten seconds of a busy cluster's transactions, which arrive from clients and
 /// again in a block, and of its votes, which arrive by gossip, directly, and in a block. 32 bytes each.
@@ -141,11 +144,12 @@ impl Verifier {
     #[must_use]
     pub fn first_unsigned(
         &self,
-        transactions: &[VersionedTransaction],
+        transactions: &[impl Borrow<VersionedTransaction>],
         messages: &[impl AsRef<[u8]>],
     ) -> Option<usize> {
         assert_eq!(transactions.len(), messages.len(), "every transaction has a message");
         let missing = transactions.iter().position(|transaction| {
+            let transaction = transaction.borrow();
             let signers = usize::from(transaction.message.header().num_required_signatures);
             transaction.signatures.len() != signers || transaction.message.static_account_keys().len() < signers
         });
@@ -154,6 +158,7 @@ impl Verifier {
         let mut checks = Vec::with_capacity(transactions.len());
         let mut places = Vec::with_capacity(transactions.len());
         for (place, (transaction, message)) in transactions.iter().zip(messages).enumerate() {
+            let transaction = transaction.borrow();
             let message = message.as_ref();
             let signed = transaction
                 .signatures

@@ -3,10 +3,11 @@
 //! Executing a batch does not change the bank, so a bundle needs no rollback: the leader commits the batch or drops it.
 
 use super::{
-    Bank, Executed, Simulation, capture,
+    Bank, Executed, Simulation,
+    batch::ExecuteOptions,
+    capture,
     execute::Item,
     footprint::{Footprint, References},
-    groups::ExecuteOptions,
 };
 use crate::{genesis::minimum_lamports, retained::Kind};
 use solana_account::Account;
@@ -112,7 +113,7 @@ pub fn simulate(bank: &Bank, transactions: Vec<VersionedTransaction>) -> Vec<Sim
         retains: Some(Kind::Simulation),
         ..ExecuteOptions::SIMULATION
     };
-    let mut executed = bank.execute_with(transactions, &[], options);
+    let mut executed = bank.execute_with(transactions, options);
     for execution in executed
         .items
         .iter_mut()

@@ -2,11 +2,12 @@
 //!
 //! A batch is checked against the bank, all at once. That is wrong for a transaction whose lookup table or nonce an
 //! earlier one changes, and for a second copy of a transaction. Both are rare, so they are simply checked again in their
-//! turn, and the batch runs on one thread.
+//! turn, while nothing else runs.
 
 use super::{
-    Bank, footprint,
-    groups::{Prepared, Ready},
+    Bank,
+    batch::{Prepared, Ready},
+    footprint,
 };
 use crate::layers::Seeded;
 use indexmap::IndexSet;
@@ -16,7 +17,7 @@ use std::collections::BTreeSet;
 use sundog_types::{Hash, Pubkey};
 
 /// Replaces each verdict that an earlier transaction may change with [`Ready::Deferred`].
-pub(super) fn defer_dependent(bank: &Bank, transactions: &[VersionedTransaction], prepared: &mut [Prepared<'_>]) {
+pub(super) fn defer_dependent(bank: &Bank, transactions: &[&VersionedTransaction], prepared: &mut [Prepared<'_>]) {
     let mut prerequisites = BTreeSet::new();
     for (transaction, (_, checked)) in transactions.iter().zip(&*prepared) {
         for_each_prerequisite(bank, transaction, checked, |key| {

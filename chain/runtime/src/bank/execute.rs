@@ -1,11 +1,12 @@
 //! Loads and executes transactions without changing the bank, and commits the result.
 //!
 //! First, each transaction is prepared with its checks, which are put off if they depend on an earlier transaction (see
-//! `deferral`). Then the transactions are executed in groups that do not affect each other (see `groups`).
+//! `deferral`). Then the transactions are executed, on several threads if that pays (see `batch`).
 
 use super::{
-    Bank, capture, deferral,
-    groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Prepared, Ready},
+    Bank,
+    batch::{Batch, ExecuteOptions, Indexed, LIGHT_CHUNK_MIN, Prepared, Ready},
+    capture, deferral,
 };
 use crate::{
     rules::gates,
@@ -33,6 +34,8 @@ use sundog_types::{
 const INSTRUCTIONS_MAX: usize = 64;
 /// The most accounts of an instruction, with the gate limit_instruction_accounts.
 const INSTRUCTION_ACCOUNTS_MAX: usize = 255;
+/// With this many transactions, verification takes a few milliseconds, and gets threads of its own.
+const OVERLAP_TRANSACTIONS_MIN: usize = 64;
 
 /// Executed transactions, in order, not yet committed. The bank has not changed, so this can simply be dropped.
 pub struct Executed {
@@ -40,6 +43,47 @@ pub struct Executed {
     pub(super) generation: u64,
     pub(super) chunks: usize,
     pub(super) items: Vec<Item>,
+}
+
+/// What transactions did that their owner has only lent to the bank.
+pub struct Outcomes {
+    slot: u64,
+    generation: u64,
+    chunks: usize,
+    message_hashes: Vec<Hash>,
+    results: Vec<Result<Outcome, TransactionError>>,
+}
+
+impl Outcomes {
+    /// Joins the outcomes with their transactions, which must be the same and in the same order.
+    ///
+    /// # Panics
+    /// If there are too few transactions. Further ones are left in the iterator.
+    #[must_use]
+    pub fn with_transactions(self, mut transactions: impl Iterator<Item = VersionedTransaction>) -> Executed {
+        let mut items = Vec::with_capacity(self.results.len());
+        for (message_hash, result) in self.message_hashes.into_iter().zip(self.results) {
+            items.push(Item {
+                transaction: transactions.next().expect("every outcome has a transaction"),
+                message_hash,
+                result,
+            });
+        }
+        Executed {
+            slot: self.slot,
+            generation: self.generation,
+            chunks: self.chunks,
+            items,
+        }
+    }
+}
+
+/// The transactions of a batch after their checks.
+pub(super) struct CheckedBatch<'a> {
+    pub(super) message_hashes: Vec<Hash>,
+    pub(super) ready: Vec<Indexed<'a>>,
+    /// The error of each transaction that was refused, and a placeholder for the others.
+    results: Vec<Result<Outcome, TransactionError>>,
 }
 
 /// A transaction and its outcome.
@@ -57,11 +101,7 @@ impl Item {
                 loaded_bytes: outcome.loaded_bytes,
                 accounts: outcome.after,
             },
-            Err(error) => Simulation {
-                outcome: Err(error),
-                loaded_bytes: 0,
-                accounts: Vec::new(),
-            },
+            Err(error) => Simulation::refused(error),
         }
     }
 }
@@ -89,6 +129,24 @@ impl Executed {
             .iter()
             .map(|item| item.result.as_ref().err().cloned())
             .collect()
+    }
+
+    /// Drops the transactions that cannot be part of a block.
+    pub fn remove_rejected(&mut self) {
+        self.items.retain(|item| item.result.is_ok());
+    }
+
+    /// Splits off the first `count` transactions. They must be committed before the rest.
+    #[must_use]
+    pub fn split_first(&mut self, count: usize) -> Self {
+        let items = if count == self.items.len() {
+            std::mem::take(&mut self.items)
+        } else {
+            self.items.drain(..count).collect()
+        };
+        let first = Self { items, ..*self };
+        self.generation += 1;
+        first
     }
 
     /// The number of transactions.
@@ -132,6 +190,16 @@ pub struct Simulation {
     pub accounts: Vec<(Pubkey, AccountSharedData)>,
 }
 
+impl Simulation {
+    pub(super) const fn refused(error: TransactionError) -> Self {
+        Self {
+            outcome: Err(error),
+            loaded_bytes: 0,
+            accounts: Vec::new(),
+        }
+    }
+}
+
 impl Bank {
     /// Loads and executes transactions with the same result as in order, one after another. The bank does not change.
     /// Signatures are not checked. A second copy of a transaction that landed is refused.
@@ -139,32 +207,95 @@ impl Bank {
     /// Commit the result before executing anything that should see it.
     #[must_use]
     pub fn execute<'a>(&self, transactions: impl Into<Cow<'a, [VersionedTransaction]>>) -> Executed {
-        self.execute_with(transactions.into().into_owned(), &[], ExecuteOptions::BLOCK)
+        self.execute_with(transactions.into().into_owned(), ExecuteOptions::BLOCK)
     }
 
-    /// Like [`Self::execute`], for a caller that has hashed each message from its wire bytes.
+    /// Like [`Self::execute`], for a caller that has hashed each message from its wire bytes. The transactions stay with
+    /// the caller, so that other threads can verify them meanwhile.
+    ///
+    /// A long batch that writes large accounts ends early, and has fewer outcomes than transactions.
     ///
     /// # Panics
     /// If there is not one hash for each transaction.
     #[must_use]
-    pub fn execute_hashed(&self, transactions: Vec<VersionedTransaction>, message_hashes: &[Hash]) -> Executed {
+    pub fn execute_hashed(&self, transactions: &[&VersionedTransaction], message_hashes: &[Hash]) -> Outcomes {
         assert_eq!(
             transactions.len(),
             message_hashes.len(),
             "every transaction has a message hash"
         );
-        self.execute_with(transactions, message_hashes, ExecuteOptions::BLOCK)
+        let options = ExecuteOptions {
+            bounds_memory: true,
+            ..ExecuteOptions::BLOCK
+        };
+        self.outcomes(transactions, message_hashes, options)
+    }
+
+    /// Like [`Self::execute_hashed`], unless `verify` fails. If there is enough to do, other threads run it meanwhile.
+    ///
+    /// # Errors
+    /// That of `verify`.
+    pub fn execute_while_verifying<E: Send>(
+        &self,
+        transactions: &[&VersionedTransaction],
+        message_hashes: &[Hash],
+        verify: impl FnOnce() -> Result<(), E> + Send,
+    ) -> Result<Outcomes, E> {
+        if transactions.len() < OVERLAP_TRANSACTIONS_MIN || rayon::current_num_threads() == 1 {
+            verify()?;
+            return Ok(self.execute_hashed(transactions, message_hashes));
+        }
+
+        let mut verdict = None;
+        let outcomes = rayon::in_place_scope(|scope| {
+            scope.spawn(|_| verdict = Some(verify()));
+            self.execute_hashed(transactions, message_hashes)
+        });
+        verdict.expect("a scope waits for its tasks")?;
+        Ok(outcomes)
+    }
+
+    pub(super) fn execute_with(&self, transactions: Vec<VersionedTransaction>, options: ExecuteOptions) -> Executed {
+        let outcomes = self.outcomes(&Vec::from_iter(&transactions), &[], options);
+        outcomes.with_transactions(transactions.into_iter())
     }
 
     /// `known_hashes` is empty if the messages are not hashed yet.
-    pub(super) fn execute_with(
+    fn outcomes(
         &self,
-        transactions: Vec<VersionedTransaction>,
+        transactions: &[&VersionedTransaction],
         known_hashes: &[Hash],
         options: ExecuteOptions,
-    ) -> Executed {
+    ) -> Outcomes {
+        let CheckedBatch {
+            mut message_hashes,
+            ready,
+            mut results,
+        } = self.check_batch(transactions, known_hashes, options);
+
+        let finished = Batch::new(self, transactions, &message_hashes, &ready, options).run(ready);
+        for (index, result) in finished.results {
+            results[index] = result;
+        }
+        results.truncate(finished.end);
+        message_hashes.truncate(finished.end);
+        Outcomes {
+            slot: self.state.position.slot,
+            generation: self.generation,
+            chunks: finished.chunks,
+            message_hashes,
+            results,
+        }
+    }
+
+    pub(super) fn check_batch<'a>(
+        &self,
+        transactions: &[&'a VersionedTransaction],
+        known_hashes: &[Hash],
+        options: ExecuteOptions,
+    ) -> CheckedBatch<'a> {
         let count = transactions.len();
-        let prepare = |index: usize| self.make_ready(&transactions[index], known_hashes.get(index), options);
+        let prepare = |index: usize| self.make_ready(transactions[index], known_hashes.get(index), options);
         let mut prepared: Vec<Prepared<'_>> = if count < 2 * LIGHT_CHUNK_MIN || rayon::current_num_threads() == 1 {
             (0..count).map(prepare).collect()
         } else {
@@ -174,36 +305,25 @@ impl Bank {
                 .map(prepare)
                 .collect()
         };
-        deferral::defer_dependent(self, &transactions, &mut prepared);
+        deferral::defer_dependent(self, transactions, &mut prepared);
 
-        let (mut ready, mut hashes) = (Vec::with_capacity(count), Vec::with_capacity(count));
-        let mut refused = Vec::new();
+        let mut batch = CheckedBatch {
+            message_hashes: Vec::with_capacity(count),
+            ready: Vec::with_capacity(count),
+            results: Vec::with_capacity(count),
+        };
         for (index, (message_hash, checked)) in prepared.into_iter().enumerate() {
-            match checked {
-                Ok(checked) => ready.push((index, checked)),
-                Err(error) => refused.push((index, Err(error))),
-            }
-            hashes.push(message_hash);
+            batch.message_hashes.push(message_hash);
+            let error = match checked {
+                Ok(ready) => {
+                    batch.ready.push((index, ready));
+                    TransactionError::CommitCancelled
+                }
+                Err(error) => error,
+            };
+            batch.results.push(Err(error));
         }
-        let results = groups::run(self, &transactions, &hashes, ready, options);
-        let chunks = results.len();
-        let mut items = Vec::with_capacity(count);
-        for (transaction, message_hash) in transactions.into_iter().zip(hashes) {
-            items.push(Item {
-                transaction,
-                message_hash,
-                result: Err(TransactionError::CommitCancelled),
-            });
-        }
-        for (index, result) in results.into_iter().chain([refused]).flatten() {
-            items[index].result = result;
-        }
-        Executed {
-            slot: self.state.position.slot,
-            generation: self.generation,
-            chunks,
-            items,
-        }
+        batch
     }
 
     fn make_ready<'a>(
@@ -417,7 +537,7 @@ impl Bank {
         if let Some(blockhash) = blockhash {
             transaction.message.set_recent_blockhash(blockhash);
         }
-        let mut executed = self.execute_with(vec![transaction], &[], ExecuteOptions::SIMULATION);
+        let mut executed = self.execute_with(vec![transaction], ExecuteOptions::SIMULATION);
         executed.items.remove(0).into_simulation()
     }
 
@@ -440,11 +560,9 @@ impl Bank {
             }
         }
 
-        groups::retain_independent(self, transactions, &mut ready);
-        for (index, result) in groups::run(self, transactions, &hashes, ready, options)
-            .into_iter()
-            .flatten()
-        {
+        let transactions = Vec::from_iter(transactions);
+        let batch = Batch::new(self, &transactions, &hashes, &ready, options);
+        for (index, result) in batch.run_independent(ready) {
             let success = result.ok().filter(|outcome| outcome.meta.status.is_ok());
             answers[index] = Some(success.is_some());
             // A failure is simulated again for its logs, and retained then.

@@ -47,7 +47,7 @@ pub(super) struct References {
     target: Option<Target>,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Target {
     ProgramData(Pubkey),
     Mint(Pubkey),
@@ -61,23 +61,43 @@ impl References {
             target: program_data.or_else(|| sundog_cheats::token::mint_of(account).map(Target::Mint)),
         }
     }
+
+    /// The data account or mint that an account names after a write, if it did not name it before.
+    pub(super) fn new_target(before: Option<&AccountSharedData>, after: &AccountSharedData) -> Option<Pubkey> {
+        let target = Self::of(after).target?;
+        if before.is_some_and(|before| Self::of(before).target == Some(target)) {
+            return None;
+        }
+        let (Target::ProgramData(address) | Target::Mint(address)) = target;
+        Some(address)
+    }
 }
 
 impl<'a> Footprint<'a> {
     /// The accounts that it locks for writing. It changes no others.
     pub(super) fn writes(self) -> impl Iterator<Item = &'a Pubkey> + Clone {
-        let (keys, tx) = match self {
-            Self::Transfer(keys) => (keys, None),
-            Self::General(tx) => (&[][..], Some(tx)),
-        };
+        let (keys, tx) = self.parts();
         keys.iter().chain(tx.into_iter().flat_map(TransactionView::written))
+    }
+
+    /// The accounts that it lists, without the reserved programs of a transfer.
+    pub(super) fn listed(self) -> impl Iterator<Item = &'a Pubkey> {
+        let (keys, tx) = self.parts();
+        keys.iter().chain(tx.into_iter().flat_map(TransactionView::keys))
+    }
+
+    const fn parts(self) -> (&'a [Pubkey], Option<&'a TransactionView<'a>>) {
+        match self {
+            Self::Transfer(keys) => (keys, None),
+            Self::General(tx) => (&[], Some(tx)),
+        }
     }
 
     /// Visits every account that it reads or writes, some more than once. `references` looks up a listed account.
     ///
     /// That lookup may miss the writes of earlier transactions. One that gives an account a data account or a mint also
-    /// lists both, and so is ordered with every user of either. An owner can be assigned without being listed, which is
-    /// why [`for_each_prerequisite`] has the called programs.
+    /// lists both, which is enough on one thread. Several threads must watch for a [`References::new_target`]. An owner can
+    /// be assigned without being listed, which is why [`for_each_prerequisite`] has the called programs.
     pub(super) fn for_each(
         self,
         features: &Features,

@@ -2,8 +2,8 @@
 
 use super::{Bank, state::LargestWrite};
 
-/// What the versions of one account may take in a batch.
-const BATCH_BYTES_MAX: usize = 64 << 20;
+/// What the copies of written accounts may take in a batch.
+pub(super) const BATCH_BYTES_MAX: usize = 64 << 20;
 
 /// How many transactions to execute at a time. Each keeps its own copy of what it wrote until the batch is committed, so
 /// batches are short while transactions write large accounts.

@@ -17,6 +17,7 @@
 
 mod admission;
 mod alpenglow;
+mod batch;
 pub mod bundle;
 mod capture;
 mod cheats;
@@ -33,7 +34,6 @@ mod fields;
 mod footprint;
 mod gate_status;
 mod gates;
-mod groups;
 mod lifecycle;
 pub mod memory;
 pub mod missing_syscalls;
@@ -48,7 +48,6 @@ mod rooting;
 mod searches;
 pub mod snapshot;
 mod state;
-mod svm_queue;
 mod sysvars;
 mod time_source;
 mod unimplemented;
@@ -57,14 +56,14 @@ mod warp;
 
 pub use crate::stakes::VoteAccount;
 pub use alpenglow::markers::MarkerError;
+pub use batch::{Division, graph::Graph, schedule::Schedule};
 pub(crate) use cheats::CheatState;
 pub use cost_tracker::Shortfall;
 pub use destake::{DestakeError, destaking_blockhash};
-pub use execute::{Executed, Simulation};
+pub use execute::{Executed, Outcomes, Simulation};
 pub(crate) use fees::Fees;
 pub use fields::RestoreError;
 pub use gate_status::{GateMoment, GateStatus};
-pub use groups::Division;
 #[cfg(test)]
 pub(crate) use lifecycle::BankError;
 

@@ -2,8 +2,8 @@
 
 use super::{
     Bank, Executed,
+    batch::{self, Batch, Division, ExecuteOptions, graph::Graph},
     execute::Item,
-    groups::{self, Division, ExecuteOptions},
 };
 use crate::svm::Outcome;
 use solana_account::AccountSharedData;
@@ -22,7 +22,7 @@ pub struct Effect {
 /// What a transaction does, or why it cannot be part of a block.
 pub type Verdict = Result<Effect, TransactionError>;
 
-/// Gives one transaction to the SVM, on the bank's own accounts: without the fast path, groups or threads. A block's
+/// Gives one transaction to the SVM, on the bank's own accounts: without the fast path, batches or threads. A block's
 /// result is that of doing this and committing, for each transaction in order.
 #[must_use]
 pub fn execute_alone(bank: &Bank, transaction: VersionedTransaction) -> Executed {
@@ -31,7 +31,7 @@ pub fn execute_alone(bank: &Bank, transaction: VersionedTransaction) -> Executed
     Executed {
         slot: bank.state.position.slot,
         generation: bank.generation,
-        chunks: 1,
+        chunks: 0,
         items: vec![Item {
             transaction,
             message_hash,
@@ -45,7 +45,7 @@ fn outcome(bank: &Bank, transaction: &VersionedTransaction, message_hash: &Hash)
     let checked = bank.check(&bank.state, &tx, message_hash)?;
     let clock = &bank.cheats.clock;
     let own = clock.svm_for(&bank.state, &bank.svm, clock.view_of(&tx), false);
-    let environment = groups::environment(bank, ExecuteOptions::BLOCK);
+    let environment = batch::environment(bank, ExecuteOptions::BLOCK);
 
     let svm = own.as_ref().unwrap_or(&bank.svm);
     let mut outcome = svm.execute(&bank.state, &environment, &[tx], &[checked]).remove(0)?;
@@ -57,11 +57,23 @@ fn outcome(bank: &Bank, transaction: &VersionedTransaction, message_hash: &Hash)
 #[must_use]
 pub fn execute_divided(bank: &Bank, transactions: Vec<VersionedTransaction>, division: Division) -> Executed {
     let options = ExecuteOptions {
-        threads: Some(division.threads),
-        chunk_units_min: division.chunk_units_min,
+        division: Some(division),
         ..ExecuteOptions::BLOCK
     };
-    bank.execute_with(transactions, &[], options)
+    bank.execute_with(transactions, options)
+}
+
+/// The dependencies that a bank finds among transactions.
+///
+/// # Panics
+/// If one of them fails its checks, or can be checked only after an earlier one has run.
+#[must_use]
+pub fn dependencies(bank: &Bank, transactions: &[VersionedTransaction]) -> Graph {
+    let options = ExecuteOptions::BLOCK;
+    let transactions = Vec::from_iter(transactions);
+    let checked = bank.check_batch(&transactions, &[], options);
+    assert_eq!(checked.ready.len(), transactions.len(), "all pass their checks");
+    Batch::new(bank, &transactions, &checked.message_hashes, &checked.ready, options).graph(&checked.ready)
 }
 
 impl Executed {
@@ -77,7 +89,7 @@ impl Executed {
         results.map(|result| result.map(effect).map_err(Clone::clone)).collect()
     }
 
-    /// How many parts of the batch could run on threads of their own.
+    /// How many pieces of the batch were handed to threads. Zero if it ran in order.
     #[must_use]
     pub const fn chunks(&self) -> usize {
         self.chunks

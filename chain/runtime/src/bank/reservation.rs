@@ -55,7 +55,7 @@ impl AddressLoader for WholeTables<'_> {
 impl Bank {
     /// For each transaction, whether the block surely has room for it, and for those before it that fit.
     #[must_use]
-    pub fn fits(&self, transactions: &[VersionedTransaction]) -> Vec<bool> {
+    pub fn fits(&self, transactions: &[&VersionedTransaction]) -> Vec<bool> {
         let limits = &self.leader_limits();
         let fill = |mut tracker: CostTracker| {
             let mut fits = Vec::with_capacity(transactions.len());

@@ -131,7 +131,9 @@ impl Execution {
         }
     }
 
-    pub(super) fn own_bytes(&self) -> usize {
+    /// Its memory, without the large accounts that it shares with banks.
+    #[must_use]
+    pub fn own_bytes(&self) -> usize {
         let lists = size_of_val(&*self.inputs) + size_of_val(&*self.shared) + self.loaded.len() * size_of::<Pubkey>();
         size_of::<Self>() + self.transaction.len() + self.copied.len() + lists
     }

@@ -1,16 +1,21 @@
 //! Everything that one execution of a transaction depended on, so that any process can repeat it with a trace.
 
 use super::{
-    Checked, Environment, Features, Source, Svm, TransactionView, loading,
+    Environment, Features, Source, Svm, TransactionView, loading,
     trace::{Invocation, Registers, Sink},
     v4::tracer::Tracing,
 };
-use crate::{genesis::ChainSettings, layers::Stored, rules::Active};
+use crate::{
+    genesis::ChainSettings,
+    layers::Stored,
+    rules::{Active, Rules},
+};
 use bincode::Options as _;
 use serde::{Deserialize, Serialize};
-use solana_account::Account;
+use solana_account::{Account, AccountSharedData};
 use solana_message::{SimpleAddressLoader, v0::LoadedAddresses};
 use solana_rent::Rent;
+use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::collections::BTreeMap;
 use sundog_cheats::program::data_address;
@@ -62,6 +67,16 @@ pub struct Trace {
     /// The accounts that a block would store. One without lamports is deleted.
     pub writes: Vec<(Pubkey, Account)>,
     pub return_data: Option<ReturnData>,
+}
+
+/// What a transaction did on a recorded state.
+pub(crate) struct Repeated {
+    pub(crate) meta: StatusMeta,
+    pub(crate) loaded_bytes: u32,
+    /// The accounts that a block would store.
+    writes: Vec<(Pubkey, AccountSharedData)>,
+    /// All of its accounts afterward, if it succeeded.
+    pub(crate) accounts: Vec<(Pubkey, AccountSharedData)>,
 }
 
 impl Recording {
@@ -175,18 +190,10 @@ impl Recording {
             return Err(TransactionError::InvalidProgramForExecution);
         }
 
-        let features = &tracing.features;
-        let tx = TransactionView::new(
-            &transaction,
-            SimpleAddressLoader::Enabled(self.loaded.clone()),
-            &features.locks,
-        )?;
-        let checked = super::check(&tx, features, self.settings.compute_unit_limit, || {
-            Ok((self.nonce, self.blockhash.1))
-        })?;
-        let (outcome, invocations) = tracing.trace(sink, || self.execute(svm, features, tx, checked));
+        let (outcome, invocations) = tracing.trace(sink, || self.execute(svm, &tracing.features, &transaction));
 
-        let (meta, writes) = outcome?;
+        let Repeated { meta, writes, .. } = outcome?;
+        let writes = writes.into_iter().map(|(address, account)| (address, account.into()));
         Ok(Trace {
             invocations,
             verdict: Verdict::of(&meta, true),
@@ -197,7 +204,7 @@ impl Recording {
                 .iter()
                 .map(|called| called.data.clone())
                 .collect(),
-            writes,
+            writes: writes.collect(),
             return_data: meta.return_data,
         })
     }
@@ -209,13 +216,28 @@ impl Recording {
             .map(|(_tag, slot)| slot)
     }
 
+    /// Executes other transactions with the same accounts, each on the recorded state. They share one program cache.
+    pub(crate) fn execute_variants(
+        &self,
+        transactions: &[VersionedTransaction],
+    ) -> Vec<Result<Repeated, TransactionError>> {
+        let features = Features::new(Rules::V4_4, self.gates.clone());
+        let svm = Svm::new(self.slot, self.epoch, &features);
+        let execute = |transaction| self.execute(&svm, &features, transaction);
+        transactions.iter().map(execute).collect()
+    }
+
     fn execute(
         &self,
         svm: &Svm,
         features: &Features,
-        tx: TransactionView<'_>,
-        checked: Checked,
-    ) -> Result<(StatusMeta, Vec<(Pubkey, Account)>), TransactionError> {
+        transaction: &VersionedTransaction,
+    ) -> Result<Repeated, TransactionError> {
+        let loader = SimpleAddressLoader::Enabled(self.loaded.clone());
+        let tx = TransactionView::new(transaction, loader, &features.locks)?;
+        let price = || Ok((self.nonce, self.blockhash.1));
+        let checked = super::check(&tx, features, self.settings.compute_unit_limit, price)?;
+
         let environment = Environment {
             features,
             deployment: self.deployment_gates.clone(),
@@ -223,20 +245,18 @@ impl Recording {
             epoch_total_stake: self.epoch_stake(None),
             rent: &self.rent,
             settings: self.settings,
-            lists_accounts: false,
+            lists_accounts: true,
             records: true,
             is_replay: false,
         };
         svm.read_sysvars(&RecordedSysvars(self));
         let outcome = svm.execute(self, &environment, &[tx], &[checked]).remove(0)?;
-        Ok((
-            outcome.meta,
-            outcome
-                .writes
-                .into_iter()
-                .map(|(address, account)| (address, account.into()))
-                .collect(),
-        ))
+        Ok(Repeated {
+            meta: outcome.meta,
+            loaded_bytes: outcome.loaded_bytes,
+            writes: outcome.writes,
+            accounts: outcome.after,
+        })
     }
 }
 

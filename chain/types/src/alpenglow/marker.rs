@@ -205,6 +205,12 @@ impl Marker {
         }
     }
 
+    /// Whether a batch begins like a marker, and so has no entries.
+    #[must_use]
+    pub fn is_in(batch: &[u8]) -> bool {
+        batch.starts_with(&NO_ENTRIES)
+    }
+
     /// Reads a batch. Returns `None` if it holds entries. Bytes after the marker are ignored.
     ///
     /// # Errors

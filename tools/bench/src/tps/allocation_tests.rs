@@ -28,15 +28,15 @@ const LEADER_BATCH: usize = 64;
 const PREFLIGHT_BATCH: usize = 8;
 /// Allocations and bytes per transaction. The preflights, `execute`, `simulate` and `replay` include the SVM's own.
 const PINNED: [(&str, f64, f64); 11] = [
-    ("preflight", 66.0, 17_950.0),
-    ("preflight batch", 57.0, 18_420.0),
-    ("simulate", 105.6, 22_380.0),
+    ("preflight", 65.0, 17_920.0),
+    ("preflight batch", 57.0, 17_700.0),
+    ("simulate", 106.6, 22_860.0),
     ("check", 10.2, 1_130.0),
     ("execute", 80.8, 19_700.0),
     ("commit", 0.2, 2_730.0),
     ("encode", 0.5, 450.0),
     ("decode", 7.1, 760.0),
-    ("replay", 80.2, 25_220.0),
+    ("replay", 80.4, 25_950.0),
     ("store", 0.4, 3_920.0),
     ("root", 2.1, 2_990.0),
 ];

@@ -1,8 +1,9 @@
 //! The search for a block whose result depends on how it is executed (protocol/banks.md#execution-order).
 //!
 //! A seed draws a short chain whose transactions use the corners of the runtime together. The oracle gives them to the SVM
-//! one at a time. A leader and two followers then execute the same blocks in random batches, for random numbers of
-//! threads, between work that they discard. Every status, log line, account write and bank hash must be the oracle's.
+//! one at a time. A leader and two followers then execute the same blocks in random batches, on simulated threads that
+//! finish in random order, between work that they discard. Every status, log line, account write and bank hash must be the
+//! oracle's.
 
 mod chain;
 mod corners;

@@ -22,8 +22,8 @@ use sundog_runtime::{
 /// How likely a batch is to end after each transaction. A block has one of these.
 const CUT_RATES: [f64; 5] = [0.0, 0.03, 0.1, 0.2, 0.5];
 const THREADS: [usize; 6] = [1, 1, 2, 3, 8, 64];
-/// From a thread for every group to what a node uses.
-const CHUNK_UNITS: [u64; 4] = [1, 1, 100_000, 1_600_000];
+/// The least work for which another thread is woken, from any to what a node uses.
+const THREAD_UNITS: [u64; 4] = [1, 1, 100_000, 1_600_000];
 /// How many blocks ahead discarded work takes its transactions from.
 const BLOCKS_AHEAD: usize = 3;
 /// As many as RPC puts into one batch.
@@ -167,7 +167,8 @@ impl Replica<'_> {
         let mut rng = self.stream(Draw::Batch, first);
         let division = Division {
             threads: *THREADS.choose(&mut rng).expect("there are some"),
-            chunk_units_min: *CHUNK_UNITS.choose(&mut rng).expect("there are some"),
+            thread_units_min: *THREAD_UNITS.choose(&mut rng).expect("there are some"),
+            seed: Some(rng.r#gen()),
         };
         let transactions = Vec::from_iter(batch.iter().map(|(step, _)| step.generated.transaction.clone()));
 
@@ -194,7 +195,7 @@ impl Replica<'_> {
                 let number = step.number;
                 let difference = describe(&verdict, expected);
                 let (length, chunks) = (batch.len(), executed.chunks());
-                let detail = format!("transaction {number} {difference} (batch: {length}, threads: {chunks})");
+                let detail = format!("transaction {number} {difference} (batch: {length}, chunks: {chunks})");
                 return Err((Aspect::Transaction, detail));
             }
         }

@@ -1,6 +1,7 @@
 //! Heavy pure work that the node hands out: the shell runs it on a pool, the simulator inline.
 
 pub(crate) mod duplicate_proof;
+mod entry_run;
 mod gossip_votes;
 pub(crate) mod load;
 pub(crate) mod replay;
@@ -34,6 +35,10 @@ const SHORT_SIGNATURES: usize = 4;
 const SHORT_PACKET_BYTES: usize = 1_280;
 const SHORT_ENTRY_BYTES: usize = 8_192;
 const SHORT_ACCOUNTS: usize = 32;
+/// The data shreds of a block without load: two FEC sets, or four with the markers of Alpenglow.
+const SHORT_BLOCK_SHREDS: u32 = 128;
+/// How many transactions of a batch compete for the block's cost limits with what they request, as in Agave.
+const RESERVED_TOGETHER_MAX: usize = 64;
 
 /// A piece of work. It owns all it needs.
 pub enum Job {
@@ -140,6 +145,8 @@ pub enum Done {
         executed: Box<Executed>,
         /// The transactions that exceeded the block's cost limits, and were not executed.
         left: Vec<VerifiedTransaction>,
+        /// The end of a long batch, which needed too much memory, or may fit once the others have shown their cost.
+        untried: Vec<VerifiedTransaction>,
     },
     /// The bank of our block, with its hash.
     Frozen(Box<Bank>),
@@ -201,7 +208,12 @@ impl Job {
     #[must_use]
     pub fn is_short(&self) -> bool {
         match self.unnumbered() {
-            Self::CheckGossip { .. } | Self::CheckVote(_) | Self::Recover(_) | Self::ShredMarker { .. } => true,
+            Self::CheckGossip { .. } | Self::CheckVote(_) | Self::ShredMarker { .. } => true,
+            // A block with more sets shows that the node's thread has better things to do.
+            Self::Recover(job) => job
+                .shreds
+                .iter()
+                .all(|shred| shred.fec_set_index().get() < SHORT_BLOCK_SHREDS),
             Self::VerifyShreds { items, .. } => items.len() <= SHORT_SIGNATURES,
             Self::CheckTransactions { packets, .. } | Self::CheckBundle { packets, .. } => {
                 packets.iter().map(Bytes::len).sum::<usize>() <= SHORT_PACKET_BYTES
@@ -357,23 +369,34 @@ impl ShredJob {
 }
 
 /// Executes the transactions that fit within the block's cost limits, without committing them.
-fn execute(bank: Box<Bank>, transactions: Vec<VerifiedTransaction>) -> Done {
-    let clone_all = |batch: &[VerifiedTransaction]| -> Vec<_> {
-        batch.iter().map(|verified| verified.transaction().clone()).collect()
-    };
-    let all = clone_all(&transactions);
-    let mut fits = bank.fits(&all).into_iter();
-    let (transactions, left): (Vec<_>, Vec<_>) = transactions.into_iter().partition(|_| fits.next().unwrap_or(false));
+fn execute(bank: Box<Bank>, mut transactions: Vec<VerifiedTransaction>) -> Done {
+    let mut fits = bank.fits(&Vec::from_iter(
+        transactions.iter().map(VerifiedTransaction::transaction),
+    ));
 
+    // Until it has run, a transaction takes up all that it requests. So the longer a batch is, the less it proves that
+    // one does not fit.
+    let is_in_doubt = |index: &usize| !fits[*index];
+    let end = (RESERVED_TOGETHER_MAX..fits.len())
+        .find(is_in_doubt)
+        .unwrap_or(fits.len());
+    let mut untried = transactions.split_off(end);
+    fits.truncate(end);
+
+    let mut fits = fits.into_iter();
+    let left = transactions.extract_if(.., |_| fits.next() == Some(false)).collect();
+
+    let fitting = Vec::from_iter(transactions.iter().map(VerifiedTransaction::transaction));
     let hashes: Vec<Hash> = transactions.iter().map(VerifiedTransaction::message_hash).collect();
-    // If the whole batch fits, the first copy can be reused.
-    let fitting = if left.is_empty() { all } else { clone_all(&transactions) };
-    let executed = Box::new(bank.execute_hashed(fitting, &hashes));
+    let outcomes = bank.execute_hashed(&fitting, &hashes);
+    let executed = Box::new(outcomes.with_transactions(fitting.into_iter().cloned()));
+    untried.extend(transactions.drain(executed.len()..));
     Done::Executed {
         bank,
         transactions,
         executed,
         left,
+        untried,
     }
 }
 

@@ -3,19 +3,14 @@
 //! A *segment* is the entry batches that have arrived since the last job for that block. The bank passes from one
 //! segment to the next, and the last one freezes it.
 
+use super::entry_run::{EntryBatch, EntryRun, invalid_poh};
 use bytes::Bytes;
-use solana_transaction::versioned::VersionedTransaction;
-use std::sync::Arc;
+use std::{mem, sync::Arc};
 use sundog_ledger::SlotMeta;
 use sundog_poh::TickPosition;
-use sundog_runtime::{Bank, MarkerError, bank::memory};
+use sundog_runtime::{Bank, MarkerError};
 use sundog_types::{
-    Hash, Slot,
-    block::EntryOutline,
-    entry::{self, WireTransaction},
-    executed::ExecutedTransaction,
-    sign::Verifier,
-    transaction::{first_signature, size_limit},
+    Hash, Slot, alpenglow::Marker, block::EntryOutline, entry, executed::ExecutedTransaction, sign::Verifier,
 };
 
 /// How a block arrived, for the log line of its completion.
@@ -166,10 +161,7 @@ impl Replay {
             verifier,
         };
 
-        for (index, batch) in self.batches.iter().enumerate() {
-            let ends_slot = self.last && index + 1 == self.batches.len();
-            segment.replay_batch(batch, ends_slot)?;
-        }
+        segment.replay(&self.batches, self.last)?;
 
         if self.last {
             // Entries are checked for too few ticks, but a block may also end in a marker.
@@ -193,96 +185,52 @@ struct Segment<'a> {
 }
 
 impl Segment<'_> {
-    /// Verifies and executes one entry batch or block marker. `last` tells whether the slot ends with it.
-    fn replay_batch(&mut self, batch: &[u8], last: bool) -> Result<(), String> {
-        let is_marker = self
-            .bank
-            .replay_marker_cached(batch, self.verifier.bls())
-            .map_err(|error| error.to_string())?;
-        if is_marker {
-            return Ok(());
+    /// Verifies and executes entry batches and block markers. `last` tells whether the slot ends with them.
+    fn replay(&mut self, batches: &[Bytes], last: bool) -> Result<(), String> {
+        let mut run = EntryRun::default();
+        for (index, batch) in batches.iter().enumerate() {
+            // A footer changes accounts, so the transactions before it must be committed first.
+            if Marker::is_in(batch) {
+                self.commit(mem::take(&mut run))?;
+            }
+            let is_marker = self
+                .bank
+                .replay_marker_cached(batch, self.verifier.bls())
+                .map_err(|error| error.to_string())?;
+            if !is_marker {
+                self.decode(batch, last && index + 1 == batches.len(), &mut run)?;
+            }
         }
+        self.commit(run)
+    }
 
+    /// Adds an entry batch to a run, after the checks that need no hashing.
+    fn decode<'b>(&mut self, batch: &'b [u8], ends_slot: bool, run: &mut EntryRun<'b>) -> Result<(), String> {
         let (entries, wire) =
             entry::decode_batch_with_wire(batch).map_err(|error| format!("cannot decode an entry batch: {error}"))?;
         self.bank
-            .admit_entries(&entries, last)
+            .admit_entries(&entries, ends_slot)
             .map_err(|error| error.to_string())?;
+        sundog_poh::verify_ticks(&mut self.chain.ticks, &entries, self.bank.hashes_per_tick(), ends_slot)
+            .map_err(|error| invalid_poh(&error))?;
 
-        let hashes_per_tick = self.bank.hashes_per_tick();
-        let invalid_poh = |error: &dyn std::fmt::Display| format!("proof of history is invalid: {error}");
-        let ticks = entries.iter().filter(|entry| entry.is_tick()).count() as u64;
-        sundog_poh::verify_ticks(&mut self.chain.ticks, &entries, hashes_per_tick, last)
-            .map_err(|e| invalid_poh(&e))?;
-        let budget = sundog_poh::hash_budget(ticks + 1, hashes_per_tick);
-        sundog_poh::verify_entries(self.chain.hash, &entries, budget).map_err(|e| invalid_poh(&e))?;
+        let start = self.chain.hash;
         if let Some(last_entry) = entries.last() {
             self.chain.hash = last_entry.hash;
         }
         self.entries.extend(entries.iter().map(EntryOutline::from));
-
-        // Only the block's last tick changes what transactions see. So those between the other ticks are verified and
-        // executed together, which keeps all threads busy.
-        let mut pending = Vec::with_capacity(wire.len());
-        let mut wire = wire.as_slice();
-        for entry in entries {
-            if !entry.is_tick() {
-                pending.extend(entry.transactions);
-                continue;
-            }
-            let is_last_tick = self.bank.tick_height().next() == self.bank.max_tick_height();
-            if is_last_tick {
-                let (before, after) = wire.split_at(pending.len());
-                self.commit(std::mem::take(&mut pending), before)?;
-                wire = after;
-            }
-            self.bank.register_tick(&entry.hash);
-        }
-        self.commit(pending, wire)
+        run.push(EntryBatch { start, entries }, wire);
+        Ok(())
     }
 
-    /// Verifies, executes and commits transactions, unless one of them makes the block invalid. `wire` holds the bytes
-    /// of the same transactions, in the same order.
-    fn commit(&mut self, mut pending: Vec<VersionedTransaction>, wire: &[WireTransaction<'_>]) -> Result<(), String> {
-        if pending.is_empty() {
-            return Ok(());
+    fn commit(&mut self, run: EntryRun<'_>) -> Result<(), String> {
+        let committed = run.replay(&mut self.bank, self.verifier)?;
+        if self.committed.is_empty() {
+            self.committed = committed;
+        } else {
+            self.committed.extend(committed);
         }
-
-        let invalid = |which: &str, why: &dyn std::fmt::Display| {
-            Err(format!("a transaction is not valid in this block: {which}: {why}"))
-        };
-        // The signature lets `sundog poh` find the entry at fault.
-        let describe = |index: usize| {
-            let signature = first_signature(wire[index].bytes).unwrap_or_default();
-            format!("number {index} ({signature})")
-        };
-        if let Some(index) = wire.iter().position(|wire| wire.bytes.len() > size_limit(wire.bytes)) {
-            return invalid(&describe(index), &"it is longer than its version allows");
-        }
-        let messages: Vec<&[u8]> = wire.iter().map(|wire| wire.message).collect();
-        let authority = self.bank.cheat_authority();
-        if let Err(index) = sundog_runtime::verify_messages(authority, &pending, &messages, self.verifier) {
-            return invalid(&describe(index), &"it failed signature verification");
-        }
-
-        let hashes: Vec<Hash> = wire.iter().map(WireTransaction::message_hash).collect();
-        // Execute in chunks, to bound the memory that uncommitted account writes take.
-        while !pending.is_empty() {
-            let first = hashes.len() - pending.len();
-            let count = pending.len().min(memory::batch_transactions_max(&self.bank));
-            let rest = pending.split_off(count);
-            let chunk = std::mem::replace(&mut pending, rest);
-            let executed = self.bank.execute_hashed(chunk, &hashes[first..][..count]);
-            if let Some((index, error)) = executed.first_rejected() {
-                return invalid(&describe(first + index), &error);
-            }
-            self.committed.extend(self.bank.commit(executed));
-        }
-
-        match self.bank.overfull() {
-            Some(error) => invalid("the batch as a whole", &error),
-            None => Ok(()),
-        }
+        Ok(())
     }
 }
 
@@ -292,6 +240,8 @@ mod tests {
     use crate::fixture::Fixture;
     use solana_keypair::Keypair;
     use solana_signer::Signer as _;
+    use solana_transaction::versioned::VersionedTransaction;
+    use sundog_runtime::bank::memory;
     use sundog_types::{Pubkey, sign::impersonation};
 
     /// Replays one transaction on a child of `parent`.
@@ -306,7 +256,7 @@ mod tests {
                 hash: Hash::default(),
                 ticks: TickPosition {
                     height: parent.tick_height(),
-                    end: parent.tick_height(),
+                    end: parent.tick_height().next(),
                     hashes: 0,
                 },
             },
@@ -318,12 +268,62 @@ mod tests {
 
     /// Replays transactions from their wire bytes.
     fn commit(segment: &mut Segment<'_>, transactions: Vec<VersionedTransaction>) -> Result<(), String> {
-        let batch = entry::encode_batch(&[entry::Entry {
-            transactions,
-            ..Default::default()
-        }]);
-        let (mut entries, wire) = entry::decode_batch_with_wire(&batch).expect("it was just encoded");
-        segment.commit(entries.remove(0).transactions, &wire)
+        let batches = batches(segment.chain.hash, &[transactions]);
+        segment.replay(&batches, false)
+    }
+
+    /// A batch with one entry for each list of transactions.
+    fn batches(mut hash: Hash, lists: &[Vec<VersionedTransaction>]) -> Vec<Bytes> {
+        let mut batches = Vec::new();
+        for transactions in lists {
+            let mut entry = entry::Entry {
+                num_hashes: 1,
+                hash,
+                transactions: transactions.clone(),
+            };
+            hash = sundog_poh::next_hash(hash, &entry);
+            entry.hash = hash;
+            batches.push(entry::encode_batch(&[entry]).into());
+        }
+        batches
+    }
+
+    #[test]
+    fn batches_that_execute_during_their_verification_commit_nothing_unless_all_of_it_passes() {
+        let fixture = Fixture::with_genesis(&[1_000], |_| {});
+        let root = fixture.forks.root_bank();
+        let faucet = Keypair::new_from_array([201; 32]);
+        let recipient = Pubkey::new_from_array([9; 32]);
+        let pay = |number: u64| {
+            sundog_types::payments::transfer(&faucet, &recipient, 1_000_000 + number, root.last_blockhash())
+        };
+        let valid: Vec<Vec<_>> = (0..3)
+            .map(|list| (100 * list..100 * list + 100).map(pay).collect())
+            .collect();
+
+        let verifier = Verifier::default();
+        let replay = |start: Hash, lists: &[Vec<VersionedTransaction>]| {
+            let mut segment = segment_on(root, &verifier);
+            let verdict = segment.replay(&batches(start, lists), false);
+            (verdict.err().unwrap_or_default(), segment.bank.balance(&recipient))
+        };
+        assert_eq!(replay(Hash::default(), &valid), (String::new(), 300_044_850));
+
+        // The repeated transaction comes first in the block, and the forged one first among the errors.
+        let mut lists = valid.clone();
+        lists[1][5] = pay(0);
+        let (why, balance) = replay(Hash::default(), &lists);
+        assert!(why.contains("number 105 (") && balance == 0, "{why}");
+
+        lists[2][99].signatures[0] = lists[0][0].signatures[0];
+        let (why, balance) = replay(Hash::default(), &lists);
+        assert!(
+            why.contains("number 299 (") && why.contains("signature verification") && balance == 0,
+            "{why}"
+        );
+
+        let (why, balance) = replay(Hash::new_from_array([1; 32]), &valid);
+        assert!(why.contains("proof of history") && balance == 0, "{why}");
     }
 
     #[test]
@@ -393,6 +393,15 @@ mod tests {
         let faucet = Keypair::new_from_array([201; 32]);
         let verifier = Verifier::without_memory();
         let pay = |lamports| sundog_types::payments::transfer(&faucet, &large, lamports, root.last_blockhash());
+
+        // Without a warning from an earlier write, the bank ends a long batch by itself.
+        let long = Vec::from_iter((1..=70).map(pay));
+        let hashes = Vec::from_iter(long.iter().map(|transaction| transaction.message.hash()));
+        let mut segment = segment_on(root, &verifier);
+        let outcomes = segment.bank.execute_hashed(&Vec::from_iter(&long), &hashes);
+        assert_eq!(outcomes.with_transactions(long.iter().cloned()).len(), 64);
+        assert_eq!(commit(&mut segment, long), Ok(()));
+        assert_eq!(segment.bank.balance(&large), 100_000_002_485);
 
         let mut segment = segment_on(root, &verifier);
         assert!(memory::batch_transactions_max(&segment.bank) > 10_000);

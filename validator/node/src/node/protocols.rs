@@ -187,12 +187,14 @@ impl Node {
                 transactions,
                 executed,
                 left,
+                untried,
             } => {
                 let batch = ExecutedBatch {
                     bank,
                     transactions,
                     executed,
                     left,
+                    untried,
                 };
                 self.produce(Produce::Executed(Box::new(batch)));
             }

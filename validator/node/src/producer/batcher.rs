@@ -1,7 +1,7 @@
 //! Connects the scheduler to Gulf Stream's queues, and times each batch for it.
 
 use super::{
-    batch::{BATCH_BYTES, BATCH_TRANSACTIONS, Batch},
+    batch::{BATCH_TRANSACTIONS_MAX, Batch, ENTRY_CONTENT_BYTES_MAX, ENTRY_TRANSACTIONS_MAX},
     ports::{ExecutedBatch, ProducerView},
     queue_status::QueueStatus,
 };
@@ -89,7 +89,7 @@ impl Batcher {
         pool: &mut Gulfstream,
     ) -> Result<Batch, QueueReason> {
         let slot = bank.slot();
-        let count_max = BATCH_TRANSACTIONS.min(memory::batch_transactions_max(bank));
+        let count_max = BATCH_TRANSACTIONS_MAX.min(memory::batch_transactions_max(bank));
 
         // Votes need no budget, so they also go into a vote-only block.
         let budget = || match self.scheduler.budget(view.now, queue, view.confirmed) {
@@ -99,7 +99,7 @@ impl Batcher {
             Ok(budget) => Ok(budget),
         };
         let batch = match queue {
-            Queue::Votes => Batch::of(pool.take_votes(BATCH_TRANSACTIONS, BATCH_BYTES)),
+            Queue::Votes => Batch::of(pool.take_votes(ENTRY_TRANSACTIONS_MAX, ENTRY_CONTENT_BYTES_MAX)),
             Queue::Bundles => take_bundle(budget()?, slot, pool),
             Queue::Transactions => match budget() {
                 Err(QueueReason::FollowersBehind) => {
@@ -133,11 +133,9 @@ fn take_bundle(mut budget: Budget<'_>, slot: Slot, pool: &mut Gulfstream) -> Opt
 
 fn take_transactions(mut budget: Budget<'_>, count_max: usize, pool: &mut Gulfstream) -> Option<Batch> {
     let mut transactions = Vec::new();
-    let mut bytes_left = BATCH_BYTES;
     while transactions.len() < count_max
-        && let Some(next) = pool.take_if(|next| next.packet().len() <= bytes_left && budget.admit([work_of(next)]))
+        && let Some(next) = pool.take_if(|next| budget.admit([work_of(next)]))
     {
-        bytes_left -= next.packet().len();
         transactions.push(next);
     }
     Batch::of(transactions)

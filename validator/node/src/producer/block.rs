@@ -1,6 +1,6 @@
 //! The block in production: its bank, and the one batch of transactions that is being executed or recorded.
 
-use super::batch::{BATCH_TRANSACTIONS, Batch};
+use super::batch::{Batch, ENTRY_TRANSACTIONS_MAX, entry_length};
 use super::bundle::ExecutedBundle;
 use super::outbid::trace_outbid;
 use super::ports::{ExecutedBatch, Out, ProducerView};
@@ -48,12 +48,12 @@ pub(crate) struct WorkingBlock {
     pub(crate) left: Vec<VerifiedTransaction>,
     /// The recorder refused a batch, so the next one waits for a tick.
     awaits_tick: bool,
-    /// A batch was taken since the last tick. Only full batches follow until the next tick, because even a small
+    /// A batch was taken since the last tick. Only batches that fill an entry follow until the next tick, because even a small
     /// batch costs a round trip through three threads.
     is_coalescing: bool,
     /// When the last batch was taken.
     batch_taken_at: Now,
-    /// When each batch was recorded, and how many of its transactions are not votes.
+    /// When each entry was recorded, and how many of its transactions are not votes.
     pub(crate) recorded: Vec<(Now, u32)>,
     pub(crate) ticks: u64,
     pub(super) has_last_tick: bool,
@@ -71,12 +71,10 @@ pub(super) struct WithoutPoh {
     pub(super) outline: Outline,
 }
 
-/// An executed batch that waits for its entry.
+/// The transactions of an executed batch that wait for their entries. There is at least one, and none was rejected.
 struct Recording {
     transactions: Vec<VerifiedTransaction>,
     executed: Box<Executed>,
-    /// For each transaction, why it stays out of the entry.
-    rejections: Vec<Option<TransactionError>>,
 }
 
 impl WorkingBlock {
@@ -143,8 +141,8 @@ impl WorkingBlock {
     /// The bank, if the block may take a batch.
     pub(super) fn bank_for_batch(&self, pool: &Gulfstream) -> Option<&Bank> {
         let is_full = self.contents.transactions.len() >= BLOCK_TRANSACTIONS_MAX || self.left.len() >= LEFT_MAX;
-        let has_whole_batch = pool.held() >= BATCH_TRANSACTIONS || pool.bundles.auction.is_ready(self.slot);
-        let waits = self.awaits_tick || (self.is_coalescing && !has_whole_batch);
+        let has_whole_entry = pool.held() >= ENTRY_TRANSACTIONS_MAX || pool.bundles.auction.is_ready(self.slot);
+        let waits = self.awaits_tick || (self.is_coalescing && !has_whole_entry);
         if is_full || waits || self.has_last_tick || self.recording.is_some() {
             None
         } else {
@@ -176,40 +174,39 @@ impl WorkingBlock {
         }
     }
 
-    /// Accepts all of an executed bundle and returns its mixin, or drops its result.
+    /// Accepts all of an executed bundle, or drops its result.
     pub(super) fn accept_bundle(
         &mut self,
         winner: Option<ExecutedBundle>,
         batch: ExecutedBatch,
         pool: &mut Gulfstream,
         out: &mut Out,
-    ) -> Option<Hash> {
+    ) {
         self.winner = winner;
         if self.winner.is_some() {
-            self.accept_batch(batch, pool, out)
+            self.accept_batch(batch, pool, out);
         } else {
             self.bank = Some(batch.bank);
-            None
         }
     }
 
-    /// Reports the rejected transactions of an executed batch, and returns the mixin of the others, if there are any.
-    pub(super) fn accept_batch(&mut self, batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) -> Option<Hash> {
+    /// Reports the rejected transactions of an executed batch, and keeps the others to be recorded.
+    pub(super) fn accept_batch(&mut self, batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) {
         let ExecutedBatch {
             bank,
             transactions,
-            executed,
+            mut executed,
             left,
+            ..
         } = batch;
         let bank = self.bank.insert(bank);
         self.left.extend(left);
 
         let mut rejected = 0;
-        let rejections = executed.rejections();
         let mut processed = Vec::with_capacity(transactions.len());
-        for (transaction, error) in transactions.iter().zip(&rejections) {
-            let Some(error) = error else {
-                processed.push(transaction.transaction());
+        for (transaction, error) in transactions.into_iter().zip(executed.rejections()) {
+            let Some(error) = &error else {
+                processed.push(transaction);
                 continue;
             };
 
@@ -236,49 +233,52 @@ impl WorkingBlock {
             pool.tracer.mark(transaction.traced_signature(), step);
         }
 
-        if processed.is_empty() {
-            return None;
+        if !processed.is_empty() {
+            executed.remove_rejected();
+            self.recording = Some(Recording {
+                transactions: processed,
+                executed,
+            });
         }
-        let mixin = sundog_poh::mixin_of(&processed);
-        self.recording = Some(Recording {
-            transactions,
-            executed,
-            rejections,
-        });
-        Some(mixin)
     }
 
-    /// Commits the batch, now that it is part of the hash chain, and returns its entry.
-    pub(super) fn commit_batch(
+    /// The mixin of the next entry of the executed batch. `None` once all of it is recorded.
+    pub(super) fn next_mixin(&self) -> Option<Hash> {
+        let waiting = &self.recording.as_ref()?.transactions;
+        let entry = waiting[..entry_length(waiting)].iter();
+        let transactions = Vec::from_iter(entry.map(VerifiedTransaction::transaction));
+        Some(sundog_poh::mixin_of(&transactions))
+    }
+
+    /// Commits the transactions of the next entry, now that it is part of the hash chain, and returns the entry.
+    pub(super) fn commit_entry(
         &mut self,
         now: Now,
         num_hashes: u64,
         hash: Hash,
         pool: &mut Gulfstream,
     ) -> Option<Entry> {
-        let Recording {
-            transactions,
-            executed,
-            rejections,
-        } = self.recording.take()?;
+        let recording = self.recording.as_mut()?;
         if let Some(winner) = self.winner.take() {
             pool.bundles
                 .auction
                 .note_winner(now, &winner.candidate, &winner.written);
         }
 
-        let mut processed = Vec::with_capacity(transactions.len());
+        let length = entry_length(&recording.transactions);
+        let executed = recording.executed.split_first(length);
+        let mut processed = Vec::with_capacity(length);
         let mut non_votes = 0;
-        for (transaction, rejection) in transactions.into_iter().zip(rejections) {
-            if rejection.is_some() {
-                continue;
-            }
+        for transaction in recording.transactions.drain(..length) {
             if !transaction.is_vote() {
                 pool.tracer
                     .mark(transaction.traced_signature(), Step::Executed(self.slot));
                 non_votes += 1;
             }
             processed.push(transaction.into_transaction());
+        }
+        if recording.transactions.is_empty() {
+            self.recording = None;
         }
         pool.stages
             .note(Stage::Execute, now.since(self.batch_taken_at), non_votes);
@@ -288,7 +288,7 @@ impl WorkingBlock {
             .bank
             .as_mut()
             .expect("the bank stays here while its entry is recorded");
-        self.contents.transactions.extend(bank.commit(*executed));
+        self.contents.transactions.extend(bank.commit(executed));
         let entry = Entry {
             num_hashes,
             hash,
@@ -298,7 +298,7 @@ impl WorkingBlock {
         Some(entry)
     }
 
-    /// Gives the batch that is being recorded back to Gulf Stream. Returns false if there is none.
+    /// Gives what is not recorded of the executed batch back to Gulf Stream. Returns false if there is none.
     pub(super) fn cancel_batch(&mut self, pool: &mut Gulfstream) -> bool {
         let Some(recording) = self.recording.take() else {
             return false;

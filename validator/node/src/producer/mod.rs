@@ -2,8 +2,8 @@
 //! and on which parent. [`crate::scheduler`] decides what goes into each batch.
 //!
 //! ```text
-//!   Begin -> execute a batch -> record -> commit -> ... -> last tick, or footer -> freeze -> Completed
-//!                                           +--> entries --> broadcast --> Turbine
+//!   Begin -> execute a batch -> record and commit each entry -> ... -> last tick, or footer -> freeze -> Completed
+//!                                                       +--> broadcast --> Turbine
 //! ```
 //!
 //! Under Tower BFT the PoH recorder paces a block, and under Alpenglow a timer does. Each has a file of its own.
@@ -338,15 +338,9 @@ impl BlockProducer {
     fn fill(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         let Some(block) = &mut self.block else { return };
         let Some(bank) = block.bank_for_batch(pool) else { return };
-
-        let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
-        if !self
-            .broadcast
-            .has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max())
+        if has_room_for_entry(&self.broadcast, bank)
+            && let Some(batch) = self.batcher.next(bank, view, pool)
         {
-            return;
-        }
-        if let Some(batch) = self.batcher.next(bank, view, pool) {
             block.execute(batch, view, pool, out);
         }
     }
@@ -362,6 +356,7 @@ impl BlockProducer {
 
     fn executed(&mut self, mut batch: ExecutedBatch, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         self.batcher.executed(&batch, view);
+        pool.requeue(std::mem::take(&mut batch.untried));
 
         let slot = batch.bank.slot();
         let Some(block) = self.block.as_mut().filter(|block| block.slot == slot) else {
@@ -372,27 +367,32 @@ impl BlockProducer {
         };
 
         block.register_ticks(&mut batch.bank);
-        let mixin = if let Some(candidate) = block.bundle.take() {
+        if let Some(candidate) = block.bundle.take() {
             let winner = bundle::settle(candidate, &batch, &mut pool.bundles.auction);
-            block.accept_bundle(winner, batch, pool, out)
+            block.accept_bundle(winner, batch, pool, out);
         } else {
             // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.
             // Those that it displaced must compete again now, or later arrivals would get the space whatever they pay.
             if batch.executed.first_rejected().is_some() {
                 pool.requeue(std::mem::take(&mut batch.left));
             }
-            block.accept_batch(batch, pool, out)
-        };
+            block.accept_batch(batch, pool, out);
+        }
+        self.record_next_entry(view, pool, out);
+    }
 
-        match mixin {
+    /// Records the next entry of the executed batch, or continues the block if there is none.
+    fn record_next_entry(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+        let Some(block) = &self.block else { return };
+        match block.next_mixin() {
             Some(mixin) if self.is_paced_by_timer() => self.record_at_once(&mixin, view, pool, out),
-            Some(mixin) => self.recorder.record(slot, mixin, out),
+            Some(mixin) => self.recorder.record(block.slot, mixin, out),
             None => self.continue_block(view, pool, out),
         }
     }
 
-    /// Commits the batch that was recorded with these hashes, and broadcasts its entry.
-    fn commit_batch(
+    /// Commits the entry that was recorded with these hashes, and broadcasts it.
+    fn commit_entry(
         &mut self,
         num_hashes: u64,
         hash: Hash,
@@ -401,12 +401,18 @@ impl BlockProducer {
         out: &mut Out,
     ) {
         let Some(block) = &mut self.block else { return };
-        let Some(entry) = block.commit_batch(view.now, num_hashes, hash, pool) else {
+        let Some(entry) = block.commit_entry(view.now, num_hashes, hash, pool) else {
             return;
         };
         self.broadcast.push(view.now, entry, block.ticks, false);
+
+        // Only the first entry of a batch was sure to fit.
+        let bank = block.bank.as_deref().expect("the entry was committed to it");
+        if !has_room_for_entry(&self.broadcast, bank) {
+            block.cancel_batch(pool);
+        }
         self.flush(view, out);
-        self.continue_block(view, pool, out);
+        self.record_next_entry(view, pool, out);
     }
 
     /// Takes the next batch or ends the block, now that it is idle.
@@ -535,6 +541,12 @@ impl BlockProducer {
     fn flush(&mut self, view: &ProducerView<'_>, out: &mut Out) {
         self.broadcast.flush(view.now, self.marked, view.config, out);
     }
+}
+
+/// Whether the slot has shreds left for another entry, besides its remaining ticks.
+fn has_room_for_entry(broadcast: &Broadcast, bank: &Bank) -> bool {
+    let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
+    broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max())
 }
 
 /// Whether the forks still have this version of a block. A root that came without an id is final, so it matches any.

@@ -41,7 +41,7 @@ impl BlockProducer {
                 let (num_hashes, hash) = *entries.first().expect("one entry for one mixin");
                 self.recorder.request = None;
                 self.recorder.ticks.note_entry(hash);
-                self.commit_batch(num_hashes, hash, view, pool, out);
+                self.commit_entry(num_hashes, hash, view, pool, out);
             }
             RecorderEffect::Refused { generation, why, .. } if generation == current => {
                 let is_untimely = matches!(why, Refusal::SlotOver | Refusal::SlotNotBegun);
@@ -77,7 +77,7 @@ impl BlockProducer {
         match self.recorder.request.take_if(|request| request.refusal.is_some()) {
             // The recorder refused our batch, so we try to record it ahead of the last tick ourselves.
             Some(late) => match self.recorder.ticks.record_late(&late.mixin) {
-                Some(hash) => self.commit_batch(1, hash, view, pool, out),
+                Some(hash) => self.commit_entry(1, hash, view, pool, out),
                 None => self.cancel_batch(view, pool, out),
             },
             // No batch is waiting for its entry.

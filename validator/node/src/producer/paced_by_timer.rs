@@ -55,7 +55,7 @@ impl BlockProducer {
         self.fill(view, pool, out);
     }
 
-    /// Makes the entry of an executed batch, which takes a single hash.
+    /// Makes an entry of an executed batch, which takes a single hash.
     pub(super) fn record_at_once(
         &mut self,
         mixin: &Hash,
@@ -68,7 +68,7 @@ impl BlockProducer {
         };
         let hash = entry_hash(timed.last_hash, mixin);
         timed.last_hash = hash;
-        self.commit_batch(1, hash, view, pool, out);
+        self.commit_entry(1, hash, view, pool, out);
     }
 
     pub(super) fn seal(&mut self, footer: Box<Footer>, now: Now, pool: &mut Gulfstream, out: &mut Out) {

@@ -48,6 +48,8 @@ pub(crate) struct ExecutedBatch {
     pub(crate) executed: Box<Executed>,
     /// The transactions that exceeded the block's cost limits.
     pub(crate) left: Vec<VerifiedTransaction>,
+    /// The end of the batch, which was not executed and goes back to Gulf Stream.
+    pub(crate) untried: Vec<VerifiedTransaction>,
 }
 
 pub(crate) enum Input {

@@ -6,8 +6,13 @@ use crate::{
     fixture::{Fixture, empty_block},
     outbox::{Outbox, Routed},
 };
-use sundog_gulfstream::{GulfstreamConfig, Source, check_packets};
-use sundog_types::{Machine as _, TickHeight, payments, sign::Verifier, transaction::encode_transaction};
+use solana_instruction::{AccountMeta, Instruction};
+use sundog_gulfstream::{Effect as PoolEffect, GulfstreamConfig, Input as PoolInput, Source, check_packets};
+use sundog_types::{
+    Machine as _, Pubkey, TickHeight, executed::StatusMeta, payments, sign::Verifier, transaction::encode_transaction,
+};
+
+const COMPUTE_BUDGET: Pubkey = Pubkey::from_str_const("ComputeBudget111111111111111111111111111111");
 
 /// Runs the producer's jobs at once, and keeps its other effects.
 struct Bench {
@@ -52,6 +57,28 @@ impl Bench {
     fn take_bank(&mut self) -> Box<Bank> {
         let block = self.producer.block.as_mut().expect("a block is in production");
         block.bank.take().expect("it is idle")
+    }
+
+    /// Gives Gulf Stream this many transfers for our block.
+    fn hold_transfers(&mut self, count: u64, blockhash: Hash) {
+        let (payer, recipient) = &self.fixture.keys[0];
+        let recipient = solana_signer::Signer::pubkey(recipient);
+        let packet = |lamports| encode_transaction(&payments::transfer(payer, &recipient, lamports, blockhash)).into();
+
+        let now = self.fixture.now;
+        let slot = self.producer.last_begun();
+        let mut effects = Vec::new();
+        self.pool.handle(now, PoolInput::Leading { slot }, &mut effects);
+        let input = PoolInput::Packets {
+            source: Source::Client(None),
+            packets: (1..=count).map(packet).collect(),
+        };
+        self.pool.handle(now, input, &mut effects);
+        while let Some(PoolEffect::Check { id, packets }) = effects.pop() {
+            let results = check_packets(&packets, &Verifier::without_memory());
+            self.pool.handle(now, PoolInput::Checked { id, results }, &mut effects);
+        }
+        assert_eq!(self.pool.held() as u64, count);
     }
 
     /// Handles one input, and returns its jobs without running them.
@@ -112,7 +139,20 @@ fn result_of(job: Job) -> Input {
             sets,
             last_in_slot,
         },
-        _ => panic!("no transaction waits"),
+        Done::Executed {
+            bank,
+            transactions,
+            executed,
+            left,
+            untried,
+        } => Input::Executed(Box::new(ExecutedBatch {
+            bank,
+            transactions,
+            executed,
+            left,
+            untried,
+        })),
+        _ => panic!("the producer has no other jobs"),
     }
 }
 
@@ -201,6 +241,7 @@ fn a_block_on_a_pruned_parent_is_abandoned_and_its_late_batch_is_left_out() {
         transactions: Vec::new(),
         executed,
         left: Vec::new(),
+        untried: Vec::new(),
     })));
     assert_eq!(
         bench
@@ -215,7 +256,6 @@ fn a_block_on_a_pruned_parent_is_abandoned_and_its_late_batch_is_left_out() {
 /// Completes a batch of two transfers, of which only the first fits. Returns whether the second is retried in the same
 /// block.
 fn is_retried_after(is_first_valid: bool) -> bool {
-    use sundog_gulfstream::{Effect as PoolEffect, Input as PoolInput};
     let mut bench = Bench::new();
     let bank = bench.take_bank();
     let blockhash = if is_first_valid {
@@ -223,37 +263,9 @@ fn is_retried_after(is_first_valid: bool) -> bool {
     } else {
         Hash::default()
     };
-    let (payer, recipient) = &bench.fixture.keys[0];
-    let transfer = |lamports| payments::transfer(payer, &solana_signer::Signer::pubkey(recipient), lamports, blockhash);
-    let packets = vec![
-        encode_transaction(&transfer(1)).into(),
-        encode_transaction(&transfer(2)).into(),
-    ];
+    bench.hold_transfers(2, blockhash);
 
-    let now = bench.fixture.now;
     let pool = &mut bench.pool;
-    let mut effects = Vec::new();
-    pool.handle(
-        now,
-        PoolInput::Leading {
-            slot: Some(bank.slot()),
-        },
-        &mut effects,
-    );
-    pool.handle(
-        now,
-        PoolInput::Packets {
-            source: Source::Client(None),
-            packets,
-        },
-        &mut effects,
-    );
-    let Some(PoolEffect::Check { id, packets }) = effects.pop() else {
-        panic!("the packets are checked")
-    };
-    let results = check_packets(&packets, &Verifier::without_memory());
-    pool.handle(now, PoolInput::Checked { id, results }, &mut effects);
-
     let mut transactions = pool.take(2, usize::MAX);
     let left = transactions.split_off(1);
     assert_eq!(left.len(), 1);
@@ -263,6 +275,7 @@ fn is_retried_after(is_first_valid: bool) -> bool {
         transactions,
         executed,
         left,
+        untried: Vec::new(),
     })));
     bench.pool.held() == 1 || matches!(jobs[..], [Job::Execute { .. }])
 }
@@ -271,6 +284,87 @@ fn is_retried_after(is_first_valid: bool) -> bool {
 fn a_transaction_that_a_rejected_one_displaced_does_not_wait_for_the_next_block() {
     assert!(is_retried_after(false));
     assert!(!is_retried_after(true), "the block is really full");
+}
+
+/// A producer that has executed one batch of 200 transfers.
+fn after_a_long_batch() -> Bench {
+    let mut bench = Bench::new();
+    let bank = bench.take_bank();
+    bench.hold_transfers(200, bank.last_blockhash());
+    let transactions = bench.pool.take(200, usize::MAX);
+    bench.give(result_of(Job::Execute { bank, transactions }));
+    bench
+}
+
+fn record_entry(bench: &mut Bench) {
+    let block = bench.producer.block().expect("a block is in production");
+    let hash = block.next_mixin().expect("an entry waits");
+    bench.give(Input::Poh(sundog_poh::RecorderEffect::Recorded {
+        generation: 0,
+        id: 0,
+        entries: vec![(1, hash)],
+    }));
+}
+
+#[test]
+fn a_long_batch_is_recorded_and_committed_as_entries_of_64_transactions() {
+    let mut bench = after_a_long_batch();
+    for committed in [64, 128, 192, 200] {
+        record_entry(&mut bench);
+        let block = bench.producer.block().unwrap();
+        assert_eq!(block.contents.transactions.len(), committed);
+        assert_eq!(block.is_idle(), committed == 200);
+    }
+
+    let block = bench.producer.block().unwrap();
+    let lengths = block.contents.entries.iter().map(|entry| entry.transactions);
+    assert_eq!(Vec::from_iter(lengths), [64, 64, 64, 8]);
+}
+
+#[test]
+fn only_the_start_of_a_long_batch_can_lose_its_place_in_the_block_by_what_others_request() {
+    let mut bench = Bench::new();
+    let bank = bench.take_bank();
+    let (payer, recipient) = &bench.fixture.keys[0];
+    let addresses = [payer, recipient].map(solana_signer::Signer::pubkey);
+    let packet = |lamports| {
+        let limit = Instruction::new_with_bincode(COMPUTE_BUDGET, &(2_u8, 1_400_000_u32), Vec::new());
+        let pay = Instruction::new_with_bincode(
+            Pubkey::default(),
+            &(2_u32, lamports),
+            vec![
+                AccountMeta::new(addresses[0], true),
+                AccountMeta::new(addresses[1], false),
+            ],
+        );
+        encode_transaction(&payments::signed(payer, &[limit, pay], bank.last_blockhash())).into()
+    };
+    let packets = Vec::from_iter((1..=100_u64).map(packet));
+    let checked = check_packets(&packets, &Verifier::without_memory());
+    let transactions = checked.into_iter().flatten().collect();
+
+    let Input::Executed(batch) = result_of(Job::Execute { bank, transactions }) else {
+        panic!("the batch is executed")
+    };
+    assert!(!batch.transactions.is_empty() && !batch.left.is_empty());
+    assert_eq!(batch.transactions.len() + batch.left.len(), 64);
+    assert_eq!(batch.untried.len(), 36);
+}
+
+#[test]
+fn the_rest_of_a_batch_goes_back_to_gulf_stream_without_a_trace_in_the_bank() {
+    let mut bench = after_a_long_batch();
+    let recipient = solana_signer::Signer::pubkey(&bench.fixture.keys[0].1);
+    let before = bench.fixture.forks.root_bank().balance(&recipient);
+    record_entry(&mut bench);
+    assert!(bench.producer.block.as_mut().unwrap().cancel_batch(&mut bench.pool));
+
+    let entry = &bench.producer.block().unwrap().contents.transactions;
+    let paid = |meta: &StatusMeta| meta.post_balances[1] - meta.pre_balances[1];
+    let paid: u64 = entry.iter().map(|executed| paid(&executed.meta)).sum();
+    assert_eq!(entry.len(), 64);
+    assert_eq!(bench.pool.held(), 136);
+    assert_eq!(bench.take_bank().balance(&recipient) - before, paid);
 }
 
 #[test]

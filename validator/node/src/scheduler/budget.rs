@@ -23,6 +23,7 @@ pub(crate) struct Budget<'a> {
     total_max: Duration,
     /// The time of the items so far. `None` until the first is admitted.
     taken: Option<Estimate>,
+    items_left: usize,
 }
 
 impl<'a> Budget<'a> {
@@ -36,6 +37,7 @@ impl<'a> Budget<'a> {
                 first_max: Duration::MAX,
                 total_max: target,
                 taken: None,
+                items_left: model.length_max(now),
             };
         }
 
@@ -47,11 +49,16 @@ impl<'a> Budget<'a> {
             first_max: left,
             total_max,
             taken: None,
+            items_left: model.length_max(now),
         }
     }
 
     /// Adds a transaction, or all transactions of a bundle, if the batch has time for that. Returns whether it has.
     pub(crate) fn admit(&mut self, item: impl IntoIterator<Item = Work>) -> bool {
+        if self.items_left == 0 {
+            return false;
+        }
+
         let mut total = self.taken.unwrap_or_default();
         for work in item {
             let Estimate {
@@ -72,6 +79,7 @@ impl<'a> Budget<'a> {
         };
         if fits {
             self.taken = Some(total);
+            self.items_left -= 1;
         }
         fits
     }

@@ -24,7 +24,7 @@
 //! - Nothing is too long to be scheduled. Work that does not fit runs alone, early in a slot.
 //! - A queue that was waiting when a block began gets a batch in it, however late, unless the followers are behind.
 //! - A batch that took too long raises its estimate at once, so the same work comes back in smaller batches.
-//! - A kind that has not just been measured starts with a small batch.
+//! - A kind that has not just been measured starts with a small batch, and long batches at most double.
 //!
 //! # What this module does not know
 //! Prices, banks, cost limits and consensus. Nothing here affects whether a block is valid.

@@ -302,3 +302,26 @@ fn a_batch_takes_few_calls_of_a_program_that_has_not_been_measured() {
         .expect("the slot has just begun");
     assert_eq!((0..40).take_while(|_| budget.admit([call])).count(), 1);
 }
+
+#[test]
+fn long_batches_at_most_double_and_start_over_after_a_pause() {
+    let light = Work {
+        kind: 3,
+        requested_units: 1_000,
+    };
+    let mut scheduler = begun(&[]);
+    let mut lengths = Vec::new();
+    for now_ms in [0, 10, 20, 30, 2_000] {
+        let plan = SlotPlan {
+            parent: PARENT,
+            ends: at(now_ms + 400),
+            length: ms(400),
+        };
+        scheduler.begin_block(plan, []);
+        let mut budget = scheduler.budget(at(now_ms), Transactions, PARENT).unwrap();
+        let length = (0..).take_while(|_| budget.admit([light])).count();
+        scheduler.finished(at(now_ms), PARENT.next(), vec![(light, 1_000); length], ms(1));
+        lengths.push(length);
+    }
+    assert_eq!(lengths, [64, 128, 256, 512, 64]);
+}

@@ -21,6 +21,8 @@ const TRUSTED_TIME: Duration = Duration::from_secs(1);
 /// How many times its expected time a kind without a trusted measurement takes up in a batch. Its first batch is then
 /// small, and measures it for the next.
 const UNTRUSTED_FACTOR: u32 = 4;
+/// The transactions that a batch may always have, if they fit its time: one entry.
+const LENGTH_WITHOUT_PROOF: usize = 64;
 
 /// What is known of a transaction before it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,6 +90,8 @@ pub(crate) struct TimeModel {
     kinds: Recent<u64, Profile>,
     /// The time of a unit of any kind in recent batches, in picoseconds.
     machine_unit_ps: u64,
+    /// When the last batch ended, and its transactions.
+    last_batch: (Now, usize),
 }
 
 impl Default for TimeModel {
@@ -95,6 +99,7 @@ impl Default for TimeModel {
         Self {
             kinds: Recent::new(KINDS_MAX),
             machine_unit_ps: DEFAULT_UNIT_PS,
+            last_batch: (Now::default(), 0),
         }
     }
 }
@@ -116,10 +121,22 @@ impl TimeModel {
         }
     }
 
+    /// The most transactions for the next batch. An estimate can be a hundred times too low, so a long batch is at most
+    /// twice as long as one that has just been measured.
+    pub(crate) fn length_max(&self, now: Now) -> usize {
+        let (ended, length) = self.last_batch;
+        if now.since(ended) < TRUSTED_TIME {
+            LENGTH_WITHOUT_PROOF.max(2 * length)
+        } else {
+            LENGTH_WITHOUT_PROOF
+        }
+    }
+
     /// Learns from a batch, given the units that each of its transactions used. The time includes the wait for a thread,
     /// and reflects how many cores the batch could use, just as the next batch's will.
     pub(crate) fn learn(&mut self, now: Now, batch: &mut [(Work, u64)], took: Duration) {
         assert!(!batch.is_empty(), "an empty batch has no time per unit");
+        self.last_batch = (now, batch.len());
 
         // Only the whole batch is timed, so all its kinds are corrected by the same factor. Their rates separate as
         // they appear in different mixes.

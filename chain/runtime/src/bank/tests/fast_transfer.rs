@@ -1,7 +1,7 @@
 //! Compares plain transfers without the SVM to the SVM.
 
 use super::*;
-use crate::bank::{execute::Item, groups::ExecuteOptions};
+use crate::bank::{batch::ExecuteOptions, execute::Item};
 use solana_account::Account;
 use solana_message::{MessageHeader, compiled_instruction::CompiledInstruction, v0};
 use solana_sdk_ids::{bpf_loader, compute_budget, incinerator, system_program};
@@ -28,13 +28,22 @@ impl Dice {
 }
 
 /// Even small batches are divided among threads.
+const ONE_THREAD: Option<Division> = Some(Division {
+    threads: 1,
+    thread_units_min: 1,
+    seed: None,
+});
 const FAST: ExecuteOptions = ExecuteOptions {
-    chunk_units_min: 100_000,
+    division: Some(Division {
+        threads: 4,
+        thread_units_min: 10_000,
+        seed: None,
+    }),
     ..ExecuteOptions::SIMULATION
 };
 const SVM: ExecuteOptions = ExecuteOptions {
     fast: false,
-    chunk_units_min: u64::MAX,
+    division: ONE_THREAD,
     ..ExecuteOptions::SIMULATION
 };
 
@@ -311,8 +320,8 @@ fn blocks_under(rules: Rules, seed: u64, slots: usize, threads: usize) -> Tally 
                 let answer = answer.or_else(|| with.would_succeed(std::slice::from_ref(transaction))[0]);
                 assert_eq!(answer, Some(succeeds), "preflight disagrees on {transaction:?}");
             }
-            let fast = pool.install(|| with.execute_with(batch.clone(), &[], FAST));
-            let slow = without.execute_with(batch, &[], SVM);
+            let fast = pool.install(|| with.execute_with(batch.clone(), FAST));
+            let slow = without.execute_with(batch, SVM);
             same(&fast, &slow);
             tally.count(&fast);
             assert_eq!(with.commit(fast), without.commit(slow));
@@ -378,8 +387,8 @@ fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all(
             &bank.state.features,
         );
         bank.svm.read_sysvars(&bank.state);
-        let fast = bank.execute_with(batch.clone(), &[], FAST);
-        let slow = bank.execute_with(batch.clone(), &[], SVM);
+        let fast = bank.execute_with(batch.clone(), FAST);
+        let slow = bank.execute_with(batch.clone(), SVM);
         for (fast, slow) in fast.items.iter().zip(&slow.items) {
             assert_eq!(told(fast), told(slow), "without {off:?}");
         }
@@ -472,10 +481,7 @@ fn transfers_between_votes_and_stakes_keep_their_order() {
         pay(&new, &user(20), 7),
         pay(&user(22), &user(20), 7),
     ];
-    let (fast, slow) = (
-        bank.execute_with(batch.clone(), &[], FAST),
-        bank.execute_with(batch, &[], SVM),
-    );
+    let (fast, slow) = (bank.execute_with(batch.clone(), FAST), bank.execute_with(batch, SVM));
     same(&fast, &slow);
     let fast: Vec<_> = fast
         .items
@@ -519,9 +525,8 @@ fn a_transfer_does_not_overtake_a_transaction_that_only_reads_its_account() {
         batch.extend([pay.clone(), reader(user(21), user(23), blockhash)]);
         let executed = bank.execute_with(
             batch,
-            &[],
             ExecuteOptions {
-                chunk_units_min: u64::MAX,
+                division: ONE_THREAD,
                 ..FAST
             },
         );
@@ -553,7 +558,8 @@ fn a_block_knows_the_state_before_its_first_write_of_each_account() {
             .map(|_| transaction(&mut dice, &[parent.last_blockhash()]))
             .collect();
         let hashes: Vec<Hash> = batch.iter().map(|transaction| transaction.message.hash()).collect();
-        let executed = bank.execute_hashed(batch.clone(), &hashes);
+        let outcomes = bank.execute_hashed(&Vec::from_iter(&batch), &hashes);
+        let executed = outcomes.with_transactions(batch.iter().cloned());
         assert_eq!(executed.rejections(), bank.execute(batch).rejections());
         bank.commit(executed);
     }
@@ -643,15 +649,15 @@ fn a_program_that_was_deployed_in_a_batch_without_an_entry_leaves_nothing_behind
                 unsigned(&[pay]),
                 unsigned(&[call(b"a")]),
             ];
-            let executed = bank.execute_with(batch, &[], FAST);
+            let executed = bank.execute_with(batch, FAST);
             deployed(&executed);
         }
-        let executed = bank.execute_with(vec![unsigned(&deploy(address(91)))], &[], FAST);
+        let executed = bank.execute_with(vec![unsigned(&deploy(address(91)))], FAST);
         deployed(&executed);
         bank.commit(executed);
         let child = next(&finish(bank));
         let batch = vec![super::unsigned(&[call(b"a")], &user(20), child.last_blockhash())];
-        child.execute_with(batch, &[], FAST)
+        child.execute_with(batch, FAST)
     };
     let (plain, given_up) = (after(false), after(true));
     same(&given_up, &plain);
@@ -694,8 +700,8 @@ fn a_program_that_is_deployed_between_transfers_runs_from_the_next_block_on() {
         ]);
         let mut banks = parents.each_ref().map(next);
         let (fast, slow) = (
-            banks[0].execute_with(batch.clone(), &[], FAST),
-            banks[1].execute_with(batch, &[], SVM),
+            banks[0].execute_with(batch.clone(), FAST),
+            banks[1].execute_with(batch, SVM),
         );
         same(&fast, &slow);
         ran.extend(

@@ -94,7 +94,7 @@ fn a_leader_leaves_out_what_would_make_its_block_invalid() {
         unsigned(&[instruction], &FAUCET, parent.last_blockhash())
     };
     let all: Vec<_> = (0..11).map(create).collect();
-    let fits = bank.fits(&all);
+    let fits = bank.fits(&Vec::from_iter(&all));
     assert_eq!(
         fits,
         [[true; 9].as_slice(), &[false; 2]].concat(),

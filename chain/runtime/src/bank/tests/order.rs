@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    bank::reference::{execute_alone, execute_divided},
+    bank::reference::{dependencies, execute_alone, execute_divided},
     genesis::program_accounts,
     rules::gates,
 };
@@ -73,15 +73,10 @@ fn exact(instruction: Instruction, bank: &Bank) -> VersionedTransaction {
     limited(bank.simulate(limited(1 << 20), None).loaded_bytes)
 }
 
-/// Executes a batch for this many threads, and requires the effects that its transactions have one at a time.
+/// Executes a batch on this many threads, in many interleavings, and requires the effects that its transactions have one at
+/// a time.
 #[track_caller]
 fn check(parent: &Arc<Bank>, batch: &[VersionedTransaction], threads: usize) -> Executed {
-    let division = Division {
-        threads,
-        chunk_units_min: 1,
-    };
-    let executed = execute_divided(&next(parent), batch.to_vec(), division);
-
     let mut bank = next(parent);
     let mut expected = Vec::new();
     for transaction in batch {
@@ -89,8 +84,21 @@ fn check(parent: &Arc<Bank>, batch: &[VersionedTransaction], threads: usize) -> 
         expected.extend(alone.effects());
         bank.commit(alone);
     }
-    assert_eq!(executed.effects(), expected);
-    executed
+
+    let execute = |seed| {
+        let division = Division {
+            threads,
+            thread_units_min: 1,
+            seed,
+        };
+        let executed = execute_divided(&next(parent), batch.to_vec(), division);
+        assert_eq!(executed.effects(), expected, "seed {seed:?}");
+        executed
+    };
+    for seed in 0..16 {
+        execute(Some(seed));
+    }
+    execute(None)
 }
 
 fn statuses(executed: &Executed) -> Vec<Result<(), TransactionError>> {
@@ -113,7 +121,7 @@ fn a_payment_to_a_closed_programs_data_address_does_not_overtake_a_transaction_t
 }
 
 #[test]
-fn a_payment_to_a_closed_programs_data_address_shares_a_thread_with_those_that_list_the_program() {
+fn a_payment_to_a_closed_programs_data_address_runs_before_those_that_list_the_program() {
     for rules in BOTH_RULES {
         let (bank, data) = closed_program(rules);
         // The second looks like a plain transfer until its accounts are read.
@@ -126,7 +134,7 @@ fn a_payment_to_a_closed_programs_data_address_shares_a_thread_with_those_that_l
             let executed = check(&bank, &batch, 64);
             let too_large = Err(TransactionError::MaxLoadedAccountsDataSizeExceeded);
             assert_eq!(statuses(&executed), [Ok(()), Ok(()), too_large]);
-            assert_eq!(executed.chunks(), 2);
+            assert!(executed.chunks() > 1);
         }
     }
 }
@@ -171,8 +179,59 @@ fn token_balances_show_a_mint_that_an_earlier_transaction_created() {
         ];
         let executed = check(&bank, &batch, 64);
         assert_eq!(executed.effects()[2].as_ref().unwrap().meta.pre_token_balances.len(), 1);
-        assert_eq!(executed.chunks(), 2);
+        assert!(executed.chunks() > 1);
     }
+}
+
+#[test]
+fn readers_wait_for_the_writer_before_them_and_not_for_each_other() {
+    let bank = chain(Rules::V4_4, &genesis_with([]));
+    let read = |payer: usize| {
+        let mut instruction = system::transfer(&PAYERS[payer], &PAYERS[payer], 1);
+        instruction.accounts.push(AccountMeta::new_readonly(OTHER, false));
+        by(payer, &[instruction], &bank)
+    };
+    let batch = [payment(0, &OTHER, &bank), read(1), read(2), payment(1, &OTHER, &bank)];
+
+    let graph = dependencies(&next(&bank), &batch);
+    let predecessors = [0, 1, 2, 3].map(|position| graph.predecessors(position));
+    assert_eq!(predecessors, [&[][..], &[0], &[0], &[0, 1, 2]]);
+    assert!(check(&bank, &batch, 2).chunks() >= 3);
+}
+
+#[test]
+fn a_token_account_that_is_opened_in_a_batch_orders_its_users_with_the_writers_of_its_mint() {
+    let [_, token] = TOKEN_PROGRAMS;
+    let (holder, mint) = (address(60), address(61));
+    let bank = chain(Rules::V4_4, &genesis_with([(holder, account(token, vec![0; 165]))]));
+    let call = |data: &[u8], accounts| Instruction::new_with_bytes(token, data, accounts);
+    let [writes, reads] = [AccountMeta::new, AccountMeta::new_readonly];
+
+    // The mint has a close authority. Its creator also opens the account, and somebody else closes it.
+    let authority = PAYERS[2].as_ref();
+    let open = [
+        system::create_account(&PAYERS[1], &mint, SOL, 202, &token),
+        call(&[&[25, 1], authority].concat(), vec![writes(mint, false)]),
+        call(&[&[20, 6], authority, &[0]].concat(), vec![writes(mint, false)]),
+        call(
+            &[&[18], authority].concat(),
+            vec![writes(holder, false), reads(mint, false)],
+        ),
+    ];
+    let close = call(
+        &[9],
+        vec![writes(mint, false), writes(OTHER, false), reads(PAYERS[2], true)],
+    );
+    let batch = [
+        by(1, &open, &bank),
+        by(0, &[listing(&[holder, token])], &bank),
+        by(2, &[close], &bank),
+    ];
+
+    assert_eq!(dependencies(&next(&bank), &batch).predecessors(2), [0]);
+    let executed = check(&bank, &batch, 64);
+    assert_eq!(statuses(&executed), [Ok(()), Ok(()), Ok(())]);
+    assert_eq!(executed.effects()[1].as_ref().unwrap().meta.pre_token_balances.len(), 1);
 }
 
 #[test]

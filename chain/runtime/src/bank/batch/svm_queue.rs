@@ -1,7 +1,9 @@
 //! The transactions that wait for the next call of the SVM.
 
-use super::footprint::{Footprint, References};
-use crate::svm::{Checked, Features, TransactionView};
+use crate::{
+    bank::footprint::{Footprint, References},
+    svm::{Checked, Features, TransactionView},
+};
 use sundog_types::Pubkey;
 
 /// The filter has two to the power of this many bits: a leader's batch sets about a twentieth of them. A fuller filter

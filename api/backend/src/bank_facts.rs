@@ -10,7 +10,7 @@ use solana_transaction_error::AddressLoaderError;
 use std::sync::Arc;
 use sundog_rpc::{
     BankView, Expired,
-    chain::{Inflation, InflationRate, LatestBlockhash, Simulation, Visit, VoteAccountFacts},
+    chain::{Inflation, InflationRate, LatestBlockhash, SavedInputs, Simulation, Visit, VoteAccountFacts},
 };
 use sundog_runtime::{
     Bank, Rules,
@@ -220,6 +220,11 @@ impl BankView for BankFacts {
         })
     }
 
+    fn save_inputs(&self, transaction: &VersionedTransaction) -> Result<Option<Arc<dyn SavedInputs>>, Expired> {
+        let inputs = read(&self.bank, |bank| retained::inputs(bank, transaction))?;
+        Ok(inputs.map(|inputs| Arc::new(Inputs(inputs)) as _))
+    }
+
     fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Result<Vec<Option<bool>>, Expired> {
         read(&self.bank, |bank| bank.would_succeed(transactions))
     }
@@ -232,6 +237,33 @@ impl BankView for BankFacts {
     }
 }
 
+struct Inputs(retained::Execution);
+
+impl std::fmt::Debug for Inputs {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "the inputs of {}", self.0.signature)
+    }
+}
+
+impl SavedInputs for Inputs {
+    fn simulate(&self, transactions: &[VersionedTransaction]) -> Vec<Simulation> {
+        let simulations = retained::simulate_on(&self.0, transactions);
+        simulations.into_iter().map(without_note).collect()
+    }
+
+    fn bytes(&self) -> usize {
+        self.0.own_bytes()
+    }
+}
+
+fn without_note(simulation: sundog_runtime::Simulation) -> Simulation {
+    Simulation {
+        outcome: simulation.outcome,
+        loaded_accounts_data_size: simulation.loaded_bytes,
+        accounts: simulation.accounts,
+    }
+}
+
 /// Converts the runtime's result. The logs name a gate or a missing syscall behind a failure, because the SVM does not.
 fn for_rpc(bank: &Bank, simulation: sundog_runtime::Simulation) -> Simulation {
     let note = simulation
@@ -239,11 +271,7 @@ fn for_rpc(bank: &Bank, simulation: sundog_runtime::Simulation) -> Simulation {
         .as_ref()
         .ok()
         .and_then(|meta| failure_note(bank, meta));
-    let mut simulation = Simulation {
-        outcome: simulation.outcome,
-        loaded_accounts_data_size: simulation.loaded_bytes,
-        accounts: simulation.accounts,
-    };
+    let mut simulation = without_note(simulation);
     if let Some(note) = note {
         simulation.add_note(&note);
     }

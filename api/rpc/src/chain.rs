@@ -358,6 +358,14 @@ impl Simulation {
 /// Takes an account, and says whether to go on.
 pub type Visit<'a> = dyn FnMut(&Pubkey, &AccountSharedData) -> bool + 'a;
 
+/// The accounts and sysvars that one transaction saw in a bank.
+pub trait SavedInputs: std::fmt::Debug + Send + Sync {
+    /// What each of these would have done in its place. They must list the same accounts.
+    fn simulate(&self, transactions: &[VersionedTransaction]) -> Vec<Simulation>;
+    /// The memory that only this holds.
+    fn bytes(&self) -> usize;
+}
+
 /// A frozen bank: the state after one block.
 ///
 /// It shows that state for as long as it is held, wherever the root moves. A node keeps only so much for slow readers,
@@ -450,7 +458,11 @@ pub trait BankView: Send + Sync {
     fn simulate_internally(&self, transaction: &VersionedTransaction) -> Result<Simulation, Expired> {
         self.simulate(transaction)
     }
-    /// The same for several transactions, each on the writes of those before it. `None` if the bank cannot do that.
+    /// The state that a transaction sees now, which outlives the bank. `None` if the bank cannot save it.
+    fn save_inputs(&self, _transaction: &VersionedTransaction) -> Result<Option<Arc<dyn SavedInputs>>, Expired> {
+        Ok(None)
+    }
+    /// Like [`Self::simulate`] for several transactions, each on the writes of those before it. `None` if the bank cannot do that.
     fn simulate_bundle(&self, _transactions: Vec<VersionedTransaction>) -> Result<Option<Vec<Simulation>>, Expired> {
         Ok(None)
     }

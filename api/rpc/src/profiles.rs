@@ -5,9 +5,15 @@
 //!
 //! For a signature, any node reports the units, logs and error from its ledger. The node that took the transaction adds
 //! the rest from a simulation at that time, if the outcome matches the ledger's.
+//!
+//! Those differences cost a simulation for each instruction, and hardly any sent transaction is ever asked about. So for a
+//! long one, the node only saves the state that it saw, and simulates on that when a client wants the profile.
 
 use crate::error::Expired;
-use crate::{BankView, chain::Simulation};
+use crate::{
+    BankView,
+    chain::{SavedInputs, Simulation},
+};
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_message::{VersionedMessage, v0::LoadedAddresses};
 use solana_transaction::versioned::VersionedTransaction;
@@ -26,6 +32,8 @@ use sundog_types::{Pubkey, Signature, compact::CompactCollect, executed::StatusM
 /// evicted. Surfpool keeps 200.
 const PROFILES_MAX: usize = 1_000;
 const BYTES_MAX: usize = 32 << 20;
+/// A sent transaction with up to this many instructions is profiled at once. Doing it later loads its programs again.
+const PROFILED_AT_ONCE_MAX: usize = 3;
 
 type Accounts = BTreeMap<Pubkey, Option<AccountSharedData>>;
 
@@ -126,11 +134,38 @@ pub(crate) struct Profile {
     pub(crate) readonly: BTreeMap<Pubkey, AccountSharedData>,
     /// The lamports of its accounts beforehand, in the transaction's order.
     balances: Vec<u64>,
+    /// What [`Self::instructions`] will be made from, while nobody has asked for them.
+    postponed: Option<Postponed>,
+}
+
+/// A transaction whose instructions are to be profiled.
+#[derive(Clone, Debug)]
+struct Run {
+    transaction: VersionedTransaction,
+    keys: Vec<Pubkey>,
+    before: Accounts,
+    whole: Simulation,
+}
+
+#[derive(Clone, Debug)]
+struct Postponed {
+    run: Run,
+    inputs: Arc<dyn SavedInputs>,
 }
 
 impl Profile {
     /// Profiles a transaction, given its simulation on the same bank.
     pub(crate) fn new(key: String, subject: Subject<'_>, simulation: &Simulation) -> Result<Self, Expired> {
+        Self::with_inputs(key, subject, simulation, None)
+    }
+
+    /// With `inputs`, the instructions are left to [`Self::completed`].
+    fn with_inputs(
+        key: String,
+        subject: Subject<'_>,
+        simulation: &Simulation,
+        inputs: Option<Arc<dyn SavedInputs>>,
+    ) -> Result<Self, Expired> {
         let Subject {
             bank,
             transaction,
@@ -150,10 +185,22 @@ impl Profile {
             }
         }
         let whole = Step::of_simulation(simulation, &before);
+
+        let run = Run {
+            transaction: transaction.clone(),
+            keys,
+            before,
+            whole: simulation.clone(),
+        };
         let mut instructions = Vec::new();
-        if has_instructions {
-            instructions = profile_instructions(bank, (transaction, &keys), simulation, before)?;
+        let mut postponed = None;
+        if let Some(inputs) = inputs {
+            postponed = Some(Postponed { run, inputs });
+        } else if has_instructions {
+            let prefixes = run.prefixes().map(|prefix| bank.simulate_internally(&prefix));
+            instructions = run.steps(&prefixes.collect::<Result<Vec<_>, _>>()?);
         }
+
         Ok(Self {
             key,
             slot: bank.slot().get(),
@@ -165,6 +212,20 @@ impl Profile {
                 .unwrap_or_default(),
             instructions,
             readonly,
+            postponed,
+        })
+    }
+
+    /// The same profile with its instructions, if those were postponed.
+    fn completed(self: Arc<Self>) -> Arc<Self> {
+        let Some(Postponed { run, inputs }) = &self.postponed else {
+            return self;
+        };
+        let prefixes = inputs.simulate(&Vec::from_iter(run.prefixes()));
+        Arc::new(Self {
+            instructions: run.steps(&prefixes),
+            postponed: None,
+            ..Self::clone(&self)
         })
     }
 
@@ -179,6 +240,7 @@ impl Profile {
             instructions: Vec::new(),
             readonly: BTreeMap::new(),
             balances: meta.pre_balances.clone(),
+            postponed: None,
         };
         let outcome = |step: &Step| (step.compute_units, step.logs.clone(), step.error.clone());
         let Some(sent) = sent.filter(|sent| outcome(&sent.transaction) == outcome(&profile.transaction)) else {
@@ -197,51 +259,55 @@ impl Profile {
 
     fn bytes(&self) -> usize {
         let readonly: usize = self.readonly.values().map(|account| account.data().len()).sum();
-        size_of::<Self>()
-            + readonly
-            + self
-                .instructions
-                .iter()
-                .chain([&self.transaction])
-                .map(Step::bytes)
-                .sum::<usize>()
+        let steps: usize = self
+            .instructions
+            .iter()
+            .chain([&self.transaction])
+            .map(Step::bytes)
+            .sum();
+        // A postponed run holds at most the accounts and logs of the whole transaction once more.
+        let postponed = self.postponed.as_ref();
+        let postponed = postponed.map_or(0, |postponed| postponed.inputs.bytes() + self.transaction.bytes());
+        size_of::<Self>() + readonly + steps + postponed
     }
 }
 
-fn profile_instructions(
-    bank: &dyn BankView,
-    (transaction, keys): (&VersionedTransaction, &[Pubkey]),
-    whole: &Simulation,
-    mut accounts: Accounts,
-) -> Result<Vec<Step>, Expired> {
-    let instructions = transaction.message.instructions();
-    let mut steps: Vec<Step> = Vec::new();
-    let (mut units_so_far, mut logs_so_far) = (0, 0);
-    for (index, instruction) in instructions.iter().enumerate() {
-        let named = instruction.accounts.iter().chain([&instruction.program_id_index]);
-        let named = named.filter_map(|index| keys.get(usize::from(*index)));
-        let before: Accounts = named.map(|key| (*key, accounts[key].clone())).collect_map();
-        let mut step = if index + 1 == instructions.len() {
-            Step::of_simulation(whole, &before)
-        } else {
-            Step::of_simulation(&bank.simulate_internally(&prefix(transaction, index + 1))?, &before)
-        };
-        if step.error == Some(TransactionError::AlreadyProcessed) {
-            // This prefix has landed as a transaction of its own, so the bank does not run it.
-            return Ok(Vec::new());
-        }
-        step.compute_units = step.compute_units.saturating_sub(units_so_far);
-        step.logs.drain(..logs_so_far.min(step.logs.len()));
-        units_so_far += step.compute_units;
-        logs_so_far += step.logs.len();
-        accounts.extend(
-            step.changes
-                .iter()
-                .map(|(address, change)| (*address, change.after.clone())),
-        );
-        steps.push(step);
+impl Run {
+    /// The transaction up to each of its instructions but the last.
+    fn prefixes(&self) -> impl Iterator<Item = VersionedTransaction> {
+        let instructions = self.transaction.message.instructions().len();
+        (1..instructions).map(|count| prefix(&self.transaction, count))
     }
-    Ok(steps)
+
+    /// What each instruction did, given the simulations of [`Self::prefixes`].
+    fn steps(&self, prefixes: &[Simulation]) -> Vec<Step> {
+        let mut accounts = self.before.clone();
+        let mut steps = Vec::new();
+        let mut units_so_far = 0;
+        let mut logs_so_far = 0;
+
+        let simulations = prefixes.iter().chain([&self.whole]);
+        for (instruction, simulation) in self.transaction.message.instructions().iter().zip(simulations) {
+            let named = instruction.accounts.iter().chain([&instruction.program_id_index]);
+            let named = named.filter_map(|index| self.keys.get(usize::from(*index)));
+            let before: Accounts = named.map(|key| (*key, accounts[key].clone())).collect_map();
+            let mut step = Step::of_simulation(simulation, &before);
+            if step.error == Some(TransactionError::AlreadyProcessed) {
+                // This prefix has landed as a transaction of its own, so the bank does not run it.
+                return Vec::new();
+            }
+
+            step.compute_units = step.compute_units.saturating_sub(units_so_far);
+            step.logs.drain(..logs_so_far.min(step.logs.len()));
+            units_so_far += step.compute_units;
+            logs_so_far += step.logs.len();
+            for (address, change) in &step.changes {
+                accounts.insert(*address, change.after.clone());
+            }
+            steps.push(step);
+        }
+        steps
+    }
 }
 
 /// The transaction with only its first instructions.
@@ -322,10 +388,17 @@ impl Profiles {
     /// Profiles a sanitized transaction that a client has sent. `preflight` is its simulation, if it had one.
     pub(crate) fn keep_sent(&self, subject: Subject<'_>, preflight: Option<Simulation>) -> Result<(), Expired> {
         let simulation = preflight.map_or_else(|| subject.bank.simulate_internally(subject.transaction), Ok)?;
-        if simulation.outcome.is_ok() {
-            let profile = Profile::new(subject.transaction.signatures[0].to_string(), subject, &simulation)?;
-            lock(&self.sent).push(String::new(), Arc::new(profile));
+        if simulation.outcome.is_err() {
+            return Ok(());
         }
+
+        let Subject { bank, transaction, .. } = subject;
+        let mut inputs = None;
+        if subject.has_instructions && transaction.message.instructions().len() > PROFILED_AT_ONCE_MAX {
+            inputs = bank.save_inputs(transaction)?;
+        }
+        let profile = Profile::with_inputs(transaction.signatures[0].to_string(), subject, &simulation, inputs)?;
+        lock(&self.sent).push(String::new(), Arc::new(profile));
         Ok(())
     }
 
@@ -334,7 +407,8 @@ impl Profiles {
     }
 
     pub(crate) fn sent(&self, signature: &Signature) -> Option<Arc<Profile>> {
-        lock(&self.sent).find(&signature.to_string())
+        let profile = lock(&self.sent).find(&signature.to_string())?;
+        Some(profile.completed())
     }
 
     /// The simulated profiles with a tag, oldest first.
@@ -364,6 +438,7 @@ mod tests {
             instructions: Vec::new(),
             readonly: BTreeMap::new(),
             balances: Vec::new(),
+            postponed: None,
         })
     }
 

@@ -97,6 +97,12 @@ impl Work {
         (!self.bundle_ids.is_empty()).then(|| self.bundle_ids.join(","))
     }
 
+    /// Whether it is a single call that takes less time than handing it to another thread.
+    #[must_use]
+    pub fn is_trivial(&self) -> bool {
+        matches!(self.calls.as_slice(), [Call::Method { method, .. }] if methods::TRIVIAL.contains(&method.as_str()))
+    }
+
     /// Whether the next call waits for the cluster, a fork's source or a remote faucet, which takes seconds.
     #[must_use]
     pub fn will_wait(&self, chain: &dyn Chain) -> bool {
@@ -168,6 +174,7 @@ pub struct Rpc {
     calls: Vec<AtomicU64>,
     preflights: Preflights,
     profiles: Profiles,
+    memos: methods::Memos,
     switches: Switches,
 }
 
@@ -188,6 +195,7 @@ impl Rpc {
             calls: METHODS.iter().map(|_| AtomicU64::new(0)).collect(),
             preflights: Preflights::default(),
             profiles: Profiles::default(),
+            memos: methods::Memos::default(),
             switches: Switches::default(),
         }
     }
@@ -448,6 +456,7 @@ impl Rpc {
             Method::Short(run) => text.json(&run(chain, params)?),
             Method::Long(run) => run(chain, params, text),
             Method::Profiling(run) => run(chain, &self.profiles, params, text),
+            Method::Remembering(run) => run(chain, &self.memos, params, text),
             Method::Switching(run) => text.json(&run(chain, &self.switches, params)?),
             Method::Writing(cheats_of) => text.json(&cheats::apply(chain, cheats_of(chain, params)?)?),
         }

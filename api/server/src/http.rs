@@ -35,6 +35,8 @@ use tokio::sync::{Semaphore, watch};
 const BODY_BYTES_MAX: usize = 50 * 1024;
 /// The longest body that the I/O thread parses itself: enough for one transaction of any version.
 const SMALL_BODY_BYTES: usize = 6 * 1024;
+/// The longest body that the I/O thread parses to see whether it can answer the call too.
+const TRIVIAL_BODY_BYTES: usize = 320;
 /// How long a request body may take to arrive.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The response header that names the bundle of a transaction sent with `bundleOnly=true`.
@@ -203,12 +205,20 @@ async fn handle_post(shared: &Shared, client: &Arc<Client>, request: Request) ->
     // A client's disconnect drops this future, and this token with it, which cancels the remaining work.
     let connected = Arc::new(());
     let may_share_preflight = body.len() <= SMALL_BODY_BYTES && !wants_ledger_view && mentions_send_transaction(&body);
+    let may_be_trivial = body.len() <= TRIVIAL_BODY_BYTES;
     let mut stage = Stage::Unparsed(uri, body, Caller { origin, may_send_large }, Arc::downgrade(&connected));
-    if may_share_preflight {
+    if may_share_preflight || may_be_trivial {
         stage = stage.parse(&shared.rpc, client);
-        if let Stage::Runnable(work) = &mut stage {
+    }
+    if let Stage::Runnable(work) = &mut stage {
+        if may_share_preflight {
             shared.rpc.share_preflight(&*chain, work);
+        } else if work.is_trivial() {
+            stage = stage.advance(&shared.rpc, &*chain, client);
         }
+    }
+    if let Stage::Done(reply, bundle_id) = stage {
+        return json_response(reply, bundle_id);
     }
 
     loop {

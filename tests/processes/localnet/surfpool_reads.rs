@@ -227,6 +227,28 @@ fn paced_confirmations_show_writes_at_once_and_advance_the_clock() {
 }
 
 #[test]
+fn a_long_transaction_has_the_profile_that_it_had_when_it_was_sent() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--confirm-sends"]);
+    let app = App::of(&localnet, 0);
+    let payer = faucet(&localnet);
+    let memo = Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr");
+    let mut instructions = Vec::from_iter((1..=5).map(|number| transfer(&payer.pubkey(), &key(number), SOL)));
+    instructions.insert(2, Instruction::new_with_bytes(memo, b"hello", Vec::new()));
+
+    let latest = app.call("getLatestBlockhash", json!([{"commitment": "confirmed"}]));
+    let blockhash = latest["value"]["blockhash"].as_str().unwrap().parse().unwrap();
+    let wire = BASE64_STANDARD.encode(encode_transaction(&payments::signed(&payer, &instructions, blockhash)));
+    let simulated = app.call("surfnet_profileTransaction", json!([wire]))["value"].take();
+    let signature = app.call("sendTransaction", json!([wire, {"encoding": "base64"}]));
+    app.fund(&address(1), 7 * SOL);
+
+    let sent = app.call("surfnet_getTransactionProfile", json!([signature]))["value"].take();
+    assert_eq!(sent["instructionProfiles"].as_array().map(Vec::len), Some(6), "{sent}");
+    assert_eq!(sent["instructionProfiles"], simulated["instructionProfiles"]);
+}
+
+#[test]
 fn time_travel_skips_slots_and_every_method_agrees_with_the_clock() {
     for protocol in [&[][..], &["--alpenglow"]] {
         let directory = tempfile::tempdir().expect("a directory");

@@ -2,18 +2,60 @@
 
 use super::epoch::by_name;
 use crate::{
+    budget::{Budget, Purse},
     chain::Chain,
     commitment::Commitment,
     error::{IDENTITY_NOT_SCHEDULED, RpcError},
     params::{Params, parse_address},
-    text::Writer,
+    text::{Text, Writer},
 };
 use solana_rpc_client_types::config::RpcLeaderScheduleConfig;
-use std::{collections::BTreeMap, fmt::NumBuffer, ops::Range, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    fmt::NumBuffer,
+    ops::Range,
+    sync::{Arc, Mutex},
+};
 use sundog_types::{
-    Epoch, Pubkey, Slot,
+    Epoch, Pubkey, Slot, lock,
     schedule::{EpochSchedule, LEADER_WINDOW_SLOTS, LeaderSchedule},
 };
+
+/// Clients ask for the current epoch and the next. The older of the two texts is evicted.
+const WRITTEN_MAX: usize = 2;
+/// The longest epoch whose text is kept: mainnet's, which takes 3 MB.
+const WRITTEN_SLOTS_MAX: u64 = 432_000;
+
+/// The responses for whole schedules, oldest first.
+#[derive(Debug, Default)]
+pub(super) struct WrittenSchedules(Mutex<VecDeque<(Arc<LeaderSchedule>, Text)>>);
+
+impl WrittenSchedules {
+    /// The text of a schedule, which `write` makes unless it is kept.
+    fn get(
+        &self,
+        schedule: &Arc<LeaderSchedule>,
+        write: impl FnOnce(&mut Writer) -> Result<(), RpcError>,
+    ) -> Result<Text, RpcError> {
+        // The lock is held throughout, so that callers who arrive together share one text.
+        let mut written = lock(&self.0);
+        if let Some((_, text)) = written.iter().find(|(known, _)| Arc::ptr_eq(known, schedule)) {
+            return Ok(text.clone());
+        }
+
+        // The text outlives this call, so it must not count against the caller's budget.
+        let wanted = Arc::new(());
+        let mut writer = Writer::new(&Purse::new(&Budget::new(u32::MAX as usize)), Arc::downgrade(&wanted));
+        write(&mut writer)?;
+        let text = writer.finish();
+
+        if written.len() == WRITTEN_MAX {
+            written.pop_front();
+        }
+        written.push_back((Arc::clone(schedule), text.clone()));
+        Ok(text)
+    }
+}
 
 /// The leaders of one of the ledger's epochs.
 struct KeyedSchedule {
@@ -33,7 +75,12 @@ struct Window {
     ledger_index: u64,
 }
 
-pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
+pub(super) fn get_leader_schedule(
+    chain: &dyn Chain,
+    written: &WrittenSchedules,
+    mut params: Params,
+    text: &mut Writer,
+) -> Result<(), RpcError> {
     params.arity(0, 2)?;
     let (slot, config): (Option<u64>, RpcLeaderScheduleConfig) = if params.is_object(0) {
         (None, params.config(0)?)
@@ -45,12 +92,38 @@ pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &
     let slot = slot.map_or_else(|| chain.bank(Commitment::of(config.commitment)).slot(), Slot::new);
 
     let leaders = chain.leaders();
+    let epoch = leaders.epoch(slot);
+    let write = |text: &mut Writer| write_epoch(chain, epoch, only, by_vote_account, text);
+
+    let epochs = leaders.epoch_schedule();
+    let timeline = chain.timeline();
+    let is_in_ledger = |number: u64| timeline.ledger_slot_from(Slot::new(number)).get() == number;
+    let is_plain = only.is_none()
+        && !by_vote_account
+        && epochs.get_slots_in_epoch(epoch.get()) <= WRITTEN_SLOTS_MAX
+        // Time travel only ever moves later slots.
+        && is_in_ledger(epochs.get_last_slot_in_epoch(epoch.get()));
+    match leaders.schedule(epoch) {
+        Some(schedule) if is_plain => text.share(&written.get(schedule, write)?),
+        _ => write(text),
+    }
+}
+
+/// Writes the slots of an epoch as clients number them, for all leaders or `only` for one identity.
+fn write_epoch(
+    chain: &dyn Chain,
+    epoch: Epoch,
+    only: Option<Pubkey>,
+    by_vote_account: bool,
+    text: &mut Writer,
+) -> Result<(), RpcError> {
+    let leaders = chain.leaders();
     let timeline = chain.timeline();
     let to_ledger = |number: u64| timeline.ledger_slot_from(Slot::new(number)).get();
 
     let mut schedules = BTreeMap::new();
     let mut by_key = BTreeMap::<Pubkey, Vec<Range<u64>>>::new();
-    for window in windows(leaders.epoch_schedule(), leaders.epoch(slot).get(), to_ledger) {
+    for window in windows(leaders.epoch_schedule(), epoch.get(), to_ledger) {
         let known = schedules
             .entry(window.ledger_epoch)
             .or_insert_with(|| keyed_schedule(chain, Epoch::new(window.ledger_epoch), by_vote_account));
@@ -145,6 +218,22 @@ mod tests {
             slots.extend(window.indexes.map(|_| place));
         }
         slots
+    }
+
+    #[test]
+    fn a_schedule_is_written_once_while_it_is_among_the_last_two() {
+        let schedules = [0, 1, 2].map(|epoch| Arc::new(LeaderSchedule::new(Epoch::new(epoch), 0, &Default::default())));
+        let written = WrittenSchedules::default();
+        let mut texts = Vec::new();
+        for (call, schedule) in [0, 1, 0, 2, 1, 0].into_iter().enumerate() {
+            texts.extend(
+                written
+                    .get(&schedules[schedule], |text| text.json(&call))
+                    .unwrap()
+                    .to_vec(),
+            );
+        }
+        assert_eq!(texts, b"010315");
     }
 
     #[test]

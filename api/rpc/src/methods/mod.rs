@@ -11,6 +11,8 @@ pub(crate) use cluster::get_version;
 mod epoch;
 mod inflation;
 mod leader_schedule;
+mod memos;
+pub(crate) use memos::Memos;
 mod proofs;
 pub(crate) mod providers;
 mod send;
@@ -33,7 +35,7 @@ use solana_account::ReadableAccount as _;
 use solana_clock::Clock;
 use sundog_cheats::Cheat;
 
-use Method::{Long, Profiling, Short, Switching, Writing};
+use Method::{Long, Profiling, Remembering, Short, Switching, Writing};
 use cheats::switches::Switches;
 use providers::jito;
 
@@ -45,11 +47,28 @@ pub(crate) enum Method {
     Long(fn(&dyn Chain, Params, &mut Writer) -> Result<(), RpcError>),
     /// A long one that makes or reads transaction profiles.
     Profiling(fn(&dyn Chain, &Profiles, Params, &mut Writer) -> Result<(), RpcError>),
+    /// A long one that saves work for later calls.
+    Remembering(fn(&dyn Chain, &Memos, Params, &mut Writer) -> Result<(), RpcError>),
     /// A short one that disables or enables cheatcodes.
     Switching(fn(&dyn Chain, &Switches, Params) -> Result<Value, RpcError>),
     /// A cheatcode that only says what to write, so that several can land together.
     Writing(fn(&dyn Chain, Params) -> Result<Vec<Cheat>, RpcError>),
 }
+
+/// The methods that read a few fields of a bank or of the node, and never an account or the disk.
+pub(crate) const TRIVIAL: [&str; 11] = [
+    "getBlockHeight",
+    "getEpochInfo",
+    "getEpochSchedule",
+    "getGenesisHash",
+    "getHealth",
+    "getIdentity",
+    "getLatestBlockhash",
+    "getSlot",
+    "getTransactionCount",
+    "getVersion",
+    "isBlockhashValid",
+];
 
 /// Every method, sorted by name.
 pub(crate) const METHODS: &[(&str, Method)] = &[
@@ -82,7 +101,12 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ),
     ("getLargestAccounts", Short(accounts::get_largest_accounts)),
     ("getLatestBlockhash", Short(bank::get_latest_blockhash)),
-    ("getLeaderSchedule", Long(leader_schedule::get_leader_schedule)),
+    (
+        "getLeaderSchedule",
+        Remembering(|chain, memos, params, text| {
+            leader_schedule::get_leader_schedule(chain, &memos.schedules, params, text)
+        }),
+    ),
     ("getMaxRetransmitSlot", Short(cluster::get_max_retransmit_slot)),
     ("getMaxShredInsertSlot", Short(cluster::get_max_shred_insert_slot)),
     ("getMinimumBalanceForRentExemption", Short(bank::get_minimum_balance)),
@@ -172,7 +196,9 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ),
     (
         "surfnet_getLocalSignatures",
-        Long(cheats::signatures::get_local_signatures),
+        Remembering(|chain, memos, params, text| {
+            cheats::signatures::get_local_signatures(chain, &memos.quiet_spans, params, text)
+        }),
     ),
     (
         "surfnet_getProfileResultsByTag",

@@ -20,6 +20,7 @@ mod growth;
 mod join;
 mod network;
 mod parts;
+mod scaling;
 mod slot;
 mod tps;
 mod turns;
@@ -82,6 +83,8 @@ enum What {
     Block,
     /// Execute non-conflicting transfers and freeze their bank.
     Execute,
+    /// Model how the execution of a block scales to many cores, and measure it on those of this machine.
+    Scaling(scaling::ScalingArgs),
     /// Move the votes of 2,000 validators between 64 forks, one at a time and in batches, and measure the tree's
     /// memory.
     #[command(name = "forkchoice")]
@@ -225,12 +228,10 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
     if args.measure.is_some()
         && matches!(
             args.what,
-            What::Join(_) | What::Growth(_) | What::Tps(_) | What::Slot(_) | What::Network(_)
+            What::Join(_) | What::Growth(_) | What::Tps(_) | What::Slot(_) | What::Network(_) | What::Scaling(_)
         )
     {
-        sundog_terminal::tell(
-            "--measure has no effect on benchmarks of a whole cluster; see their own flags in --help",
-        );
+        sundog_terminal::tell("--measure has no effect on this benchmark; see its own flags in --help");
     }
     let parts = match args.what {
         What::Poh => parts::poh(),
@@ -254,6 +255,7 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
         What::Join(join) => return join::run(&join, args.json),
         What::Growth(growth) => return growth::run(&growth, args.json),
         What::Network(network) => return network::run(&network, args.json),
+        What::Scaling(scaling) => return scaling::run(&scaling, args.json),
         What::Slot(slot) => return slot::run(&slot, args.json),
         What::Tps(tps) => return tps::run(&tps, args.json),
     };

@@ -104,7 +104,7 @@ impl Workload {
         };
         workload.wallets_sent = sent.min(accounts / 4);
         let written = accounts / 4 - workload.wallets_sent;
-        workload.write_growing_accounts(client, written)?;
+        workload.write_growing_accounts(target, written)?;
         workload.create_growing_accounts(client, written)?;
         workload.create_history(client, transfers)?;
         Ok(workload)
@@ -160,11 +160,11 @@ impl Workload {
 
     /// Writes some wallets, and three token accounts for each, with a cheatcode. A server with cheatcodes profiles every
     /// instruction of a transaction, so it would take many minutes to create them.
-    fn write_growing_accounts(&self, client: &Client, wallets: u64) -> anyhow::Result<()> {
+    fn write_growing_accounts(&self, target: &Target, wallets: u64) -> anyhow::Result<()> {
         let wallet = |number| json!([self.address("wallet", number).to_string(), {"lamports": WALLET_LAMPORTS}]);
-        write_numbered(client, wallets, &wallet)?;
+        write_numbered(target, wallets, &wallet)?;
 
-        write_numbered(client, 3 * wallets, &|number| {
+        write_numbered(target, 3 * wallets, &|number| {
             let mut data = [0; TOKEN_ACCOUNT_BYTES];
             let mut account = StateWithExtensionsMut::<Account>::unpack_uninitialized(&mut data).expect("it is empty");
             account.base.mint = self.common_mint;
@@ -244,7 +244,16 @@ impl Workload {
 }
 
 /// Calls `surfnet_setAccount` with the parameters for each number below `count`.
-fn write_numbered(client: &Client, count: u64, params: &dyn Fn(u64) -> Value) -> anyhow::Result<()> {
+fn write_numbered(target: &Target, count: u64, params: &dyn Fn(u64) -> Value) -> anyhow::Result<()> {
+    let client = &target.client;
+    // Surfpool's embedded build refuses batches.
+    if target.is_peer() {
+        for number in 0..count {
+            client.call("surfnet_setAccount", &params(number))?;
+        }
+        return Ok(());
+    }
+
     for first in (0..count).step_by(WRITES_AT_ONCE) {
         let batch: Vec<Value> = (first..count).take(WRITES_AT_ONCE).map(params).collect();
         let are_written = client.call_each("surfnet_setAccount", &batch)?;

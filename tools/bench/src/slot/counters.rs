@@ -96,6 +96,14 @@ pub(super) fn block_height(node: &ClusterNode) -> anyhow::Result<u64> {
     Ok(Client::new(&node.rpc).block_height(Commitment::Processed)?)
 }
 
+/// The CPU time of a process's thread with this name.
+pub(crate) fn thread_cpu_ns(pid: u32, name: &str) -> Option<u64> {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten();
+    let mut threads = threads.filter_map(|thread| read_thread(&thread.path()));
+    let (_, usage) = threads.find(|(found, _)| found == name)?;
+    Some(usage.cpu_ns)
+}
+
 fn read_thread(directory: &Path) -> Option<(String, ThreadUsage)> {
     let name = fs::read_to_string(directory.join("comm")).ok()?.trim_end().to_owned();
     let cpu_ns = field(&directory.join("schedstat"), "")?;

@@ -1,6 +1,6 @@
 //! What a slot costs a node when nobody sends transactions.
 
-mod counters;
+pub(crate) mod counters;
 mod floor;
 mod sizes;
 mod syscalls;

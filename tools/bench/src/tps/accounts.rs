@@ -19,7 +19,7 @@ pub(super) const TOKEN_ACCOUNT_BYTES: usize = 165;
 pub(super) const TOKENS: u64 = 1 << 46;
 
 /// The instructions of transactions that the faucet signs. Each round needs the one before it.
-pub(super) type Rounds = [Vec<Vec<Instruction>>; 2];
+pub(crate) type Rounds = [Vec<Vec<Instruction>>; 2];
 
 /// A new address, and the instruction that creates its account with no other signature than the faucet's.
 pub(super) fn account(faucet: Pubkey, seed: &Keypair, bytes: usize, owner: Pubkey) -> (Pubkey, Instruction) {
@@ -50,7 +50,7 @@ pub(super) fn deploy(faucet: Pubkey, seeds: [Keypair; 2], elf: &[u8], rounds: &m
 }
 
 /// The bank after the rounds, with the scene's first payer as the faucet.
-pub(super) fn land_in_memory(scene: &Scene, rounds: &Rounds) -> anyhow::Result<Arc<Bank>> {
+pub(crate) fn land_in_memory(scene: &Scene, rounds: &Rounds) -> anyhow::Result<Arc<Bank>> {
     let mut bank = Arc::clone(&scene.root);
     for round in rounds {
         let sign = |instructions: &Vec<Instruction>| signed(&scene.payers[0], instructions, bank.last_blockhash());
@@ -60,7 +60,7 @@ pub(super) fn land_in_memory(scene: &Scene, rounds: &Rounds) -> anyhow::Result<A
 }
 
 /// The next block, whose transactions must all succeed.
-pub(super) fn block_of(parent: &Arc<Bank>, transactions: Vec<VersionedTransaction>) -> anyhow::Result<Arc<Bank>> {
+pub(crate) fn block_of(parent: &Arc<Bank>, transactions: Vec<VersionedTransaction>) -> anyhow::Result<Arc<Bank>> {
     let mut bank = child(parent);
     let executed = bank.execute(transactions);
     if let Some((_, error)) = executed.first_rejected() {

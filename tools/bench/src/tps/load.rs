@@ -28,11 +28,13 @@ const POOLS: usize = 4;
 const AMOUNT: u64 = 1_000_000;
 /// What a swap pays in.
 const SWAPPED: u64 = 100;
+/// One in this many transactions of an oracle updates it.
+const ORACLE_UPDATE_EVERY: usize = 25;
 
 /// The workload. Validators keep voting during each one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Load {
+pub(crate) enum Load {
     /// SOL transfers.
     #[default]
     Transfers,
@@ -82,7 +84,7 @@ struct Holder {
 }
 
 /// Makes the transactions of a load.
-pub(super) struct Users {
+pub(crate) struct Users {
     load: Load,
     payers: Vec<Keypair>,
     /// One for each payer, then the pools. Empty if the load needs none.
@@ -102,7 +104,7 @@ impl Users {
     }
 
     /// The same with all addresses derived from `new_key`.
-    pub(super) fn with_keys(
+    pub(crate) fn with_keys(
         load: Load,
         faucet: Pubkey,
         payers: usize,
@@ -156,7 +158,7 @@ impl Users {
     }
 
     /// The next transaction.
-    pub(super) fn next(&mut self, blockhash: Hash) -> VersionedTransaction {
+    pub(crate) fn next(&mut self, blockhash: Hash) -> VersionedTransaction {
         self.made += 1;
         if let Some(calls) = &self.heavy {
             return calls.sign(&self.payers, self.made, blockhash);
@@ -190,6 +192,24 @@ impl Users {
             budgeted::version_1
         };
         sign(&self.payers[user], &instructions, units, blockhash)
+    }
+
+    /// The next transaction of a load in which the pools stand for oracles: most transactions pay tokens and read one, and
+    /// a few swap, which writes it.
+    pub(crate) fn next_with_oracle(&mut self, blockhash: Hash) -> VersionedTransaction {
+        self.made += 1;
+        let user = self.made as usize % self.payers.len();
+        let is_update = (self.made as usize / POOLS).is_multiple_of(ORACLE_UPDATE_EVERY);
+
+        let instructions = if is_update {
+            self.instructions(user, Operation::Swap)
+        } else {
+            let oracle = self.holders[self.payers.len() + user % POOLS].state;
+            let mut instructions = self.instructions(user, Operation::Tokens);
+            instructions[0].accounts.push(AccountMeta::new_readonly(oracle, false));
+            instructions
+        };
+        signed(&self.payers[user], &instructions, blockhash)
     }
 
     fn instructions(&self, user: usize, operation: Operation) -> Vec<Instruction> {

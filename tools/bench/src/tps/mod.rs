@@ -1,6 +1,6 @@
 //! A cluster's transactions per second, as its clients see them: counted when confirmed.
 
-mod accounts;
+pub(crate) mod accounts;
 #[cfg(test)]
 mod allocation_tests;
 mod budgeted;
@@ -9,7 +9,7 @@ mod confirmations;
 mod heavy;
 mod knee;
 pub(crate) mod latencies;
-mod load;
+pub(crate) mod load;
 mod memory;
 mod minutes;
 mod nodes;
@@ -326,6 +326,7 @@ impl<'a> Bench<'a> {
             slots_skipped: slots.saturating_sub(blocks),
             slots_per_second: slots as f64 / elapsed.as_secs_f64(),
             node_us_per_transaction: node_us,
+            serial_us_per_transaction: after.thread_us_per_transaction_since(&before, confirmed),
             node_verifications_per_transaction: node_us.map(|us| us / verification_us),
             verification_us,
             client_cpu_percent: after.client_percent_since(&before, elapsed),

@@ -1,5 +1,6 @@
 //! What the nodes of a localnet tell of a run: their processor time, and how long transactions waited where.
 
+use crate::slot::counters::thread_cpu_ns;
 use serde::Serialize;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_client::{
@@ -19,6 +20,9 @@ const OTHER_DROPS: [(&str, &str, Option<&str>); 4] = [
     ("unsent_packet", "transport_unsent", None),
 ];
 
+/// The threads whose work no other thread can take. The busier one limits a node on any number of cores.
+const SERIAL_THREADS: [&str; 2] = ["node", "storage"];
+
 /// The median time in a stage.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct StageTime {
@@ -31,6 +35,8 @@ pub(super) struct Reading {
     /// The mean over the nodes. `None` where the system does not tell.
     cpu_seconds: Option<f64>,
     client_cpu_seconds: Option<f64>,
+    /// The mean over the nodes, for those of [`SERIAL_THREADS`] that the system tells of.
+    thread_ns: BTreeMap<&'static str, u64>,
     stages: [Counts; Stage::COUNT],
     drops: BTreeMap<&'static str, u64>,
     /// Of the largest node.
@@ -65,7 +71,17 @@ impl Reading {
         let memory_bytes = nodes.iter().filter_map(|node| memory_bytes(node.pid?)).max();
         let all: Option<f64> = nodes.iter().map(|node| node.pid.and_then(cpu_seconds)).sum();
         let mean = all.filter(|_| !nodes.is_empty()).map(|all| all / nodes.len() as f64);
+
+        let mut thread_ns = BTreeMap::new();
+        for name in SERIAL_THREADS {
+            let all: Option<u64> = nodes.iter().map(|node| thread_cpu_ns(node.pid?, name)).sum();
+            if let Some(mean) = all.and_then(|all| all.checked_div(nodes.len() as u64)) {
+                thread_ns.insert(name, mean);
+            }
+        }
+
         Self {
+            thread_ns,
             cpu_seconds: mean,
             client_cpu_seconds: cpu_seconds(std::process::id()),
             stages,
@@ -79,6 +95,23 @@ impl Reading {
     pub(super) fn us_per_transaction_since(&self, before: &Self, confirmed: usize) -> Option<f64> {
         let seconds = self.cpu_seconds? - before.cpu_seconds?;
         (confirmed > 0).then(|| seconds * 1e6 / confirmed as f64)
+    }
+
+    /// The same for each of the threads that cannot share their work.
+    pub(super) fn thread_us_per_transaction_since(
+        &self,
+        before: &Self,
+        confirmed: usize,
+    ) -> BTreeMap<&'static str, f64> {
+        let mut threads = BTreeMap::new();
+        for (name, now) in &self.thread_ns {
+            if let Some(used) = before.thread_ns.get(name).and_then(|before| now.checked_sub(*before))
+                && confirmed > 0
+            {
+                threads.insert(*name, used as f64 / 1e3 / confirmed as f64);
+            }
+        }
+        threads
     }
 
     /// The copies of transactions that the nodes dropped since an earlier reading, by reason.

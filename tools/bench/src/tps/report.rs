@@ -46,6 +46,8 @@ pub(super) struct Report {
     pub node_us_per_transaction: Option<f64>,
     /// The same in units of `verification_us`, which compares across machines.
     pub node_verifications_per_transaction: Option<f64>,
+    /// The part of that time which is on each thread that cannot share its work, in microseconds.
+    pub serial_us_per_transaction: BTreeMap<&'static str, f64>,
     /// The time of one ed25519-dalek verification on this machine, measured right after the run.
     pub verification_us: f64,
     /// The share of this machine's cores that the benchmark's own client used, in percent.
@@ -123,6 +125,13 @@ impl fmt::Display for Report {
         if let Some(percent) = self.client_cpu_percent {
             write!(f, "\n  this client: {percent:.0} % of the machine")?;
         }
+        if let Some(busiest_us) = self.serial_us_per_transaction.values().copied().reduce(f64::max) {
+            write!(f, "\n  on single threads:")?;
+            for (thread, us) in &self.serial_us_per_transaction {
+                write!(f, "  {thread} {us:.1} µs")?;
+            }
+            write!(f, " per transaction, a ceiling of {:.0}/s", 1e6 / busiest_us)?;
+        }
         if let Some(us) = self.node_us_per_transaction {
             write!(f, "\n  CPU time per node: {us:.0} µs per transaction")?;
         }
@@ -147,6 +156,7 @@ mod tests {
             node_us_per_transaction: Some(100.0),
             node_verifications_per_transaction: Some(2.5),
             verification_us: 40.0,
+            serial_us_per_transaction: [("node", 10.0), ("storage", 5.0)].into(),
             ..Report::default()
         };
         assert!(
@@ -154,6 +164,8 @@ mod tests {
                 .to_string()
                 .ends_with("100 µs per transaction, or 2.5 ed25519-dalek verifications of 40 µs")
         );
+        let ceiling = "node 10.0 µs  storage 5.0 µs per transaction, a ceiling of 100000/s";
+        assert!(report.to_string().contains(ceiling));
         let json = serde_json::to_value(&report).expect("a report serializes");
         assert_eq!(json["node_verifications_per_transaction"], 2.5);
         assert!(

@@ -219,8 +219,11 @@ fn assert_restarts_without_lost_stake(flags: &[&str]) {
             (&parent["blockhash"], &parent["blockTime"])
         );
 
-        let validators = localnet.call(node, "getVoteAccounts", &json!([])).expect("a response");
-        assert_eq!(validators["current"].as_array().map(Vec::len), Some(2), "{validators}");
+        // Under Alpenglow, node 1 finalizes alone, and a block credits the votes of node 2 only eight slots later.
+        until("both validators are current", || {
+            let validators = localnet.call(node, "getVoteAccounts", &json!([])).expect("a response");
+            validators["current"].as_array().map(Vec::len) == Some(2)
+        });
     }
 
     // The node that lost everything follows without stake. A new one joins once there is a state to fetch.
